@@ -167,6 +167,10 @@ func (p *Self) waitRoom(c caller) {
 	p.room = w
 	p.mu.Unlock()
 	t := time.AfterFunc(maxRoomWait, func() { w.wake(nil) })
+	if c.co != nil {
+		c.co.Throttled = true
+		defer func() { c.co.Throttled = false }()
+	}
 	w.wait(c)
 	t.Stop()
 }

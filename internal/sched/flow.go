@@ -2,7 +2,10 @@
 
 package sched
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // A turn that blocks or computes for long must not hold a token. Such a turn is detached: it has a goroutine of its
 // own, and counts against the limit of its flow. The life of a detached turn is:
@@ -18,10 +21,13 @@ type flowID uint16
 
 const computedBit flowID = 1
 
-// The score of a flow says for how many more short turns it stays slow.
+// A flow is slow while its score is positive. Turns that last add their duration to it, and short turns subtract theirs.
+// So a flow is slow if it spends most of its time in turns that last, and a single stall of the machine is soon
+// forgotten.
 const (
-	blockedScore = 256 // set by a turn that is seen blocked
-	lastedScore  = 16  // added by a turn that has lasted, which a busy machine can also cause
+	maxScore  = 50 * time.Millisecond
+	shortTurn = 50 * time.Microsecond // the least that a turn subtracts
+	seenScore = 2 * tick              // added for a turn that the monitor has seen blocked, or has detached
 )
 
 // startingPerToken bounds the turns of a flow that have been started but have not run yet. Without it, a flow of cheap
@@ -31,12 +37,14 @@ const startingPerToken = 8
 // flow is the tasks of one flowID. It is created when one of their turns lasts. Scheduler.mu guards its fields, except
 // where noted.
 type flow struct {
-	score atomic.Int32 // written under Scheduler.mu; the flow is slow while it is positive
+	score atomic.Int64 // a time.Duration; written under Scheduler.mu
+	count atomic.Int32 // len(turns); likewise
 
 	queue     list            // ready tasks
 	turns     []*detachedTurn // in progress
 	limit     int             // of len(turns), for new turns; at least 1
 	starting  int             // turns that have not called begin
+	computing bool            // a turn computes for long: the flow stays slow, or more of them could start on tokens
 	expensive bool            // a turn costs more than longTurn
 
 	started, finished int // turns since the last observation
@@ -52,7 +60,8 @@ type detachedTurn struct {
 	index    int // in flow.turns; guarded by Scheduler.mu
 	created  int64
 	starting atomic.Bool // it counts in flow.starting
-	began    int64       // runner only; 0 if the monitor detached it
+	began    int64       // set by begin, or by the monitor that has detached it
+	taken    bool        // the monitor has detached it
 	computed atomic.Bool // the monitor has seen it compute for long
 	history  history     // monitor only
 }
@@ -77,10 +86,19 @@ func (r *runner) current() (flowID, uintptr) { return r.flow, r.g }
 
 // slowFlow returns the flow of t if its turns start detached, and otherwise nil.
 func (s *Scheduler) slowFlow(t *Task) *flow {
-	if f := s.flowByID[t.flow%(2*maxKeys)].Load(); f != nil && f.score.Load() > 0 {
+	if f := s.flowByID[t.flow%(2*maxKeys)].Load(); f != nil && s.startsDetached(t, f) {
 		return f
 	}
 	return nil
+}
+
+func (s *Scheduler) startsDetached(t *Task, f *flow) bool {
+	if f.score.Load() == 0 {
+		return false
+	}
+	// On a token, a producer alternates with its consumer. Detached, it runs in parallel, contends for the mailbox, never
+	// fills it, and so stays detached. The exception ends before it could break the limit.
+	return t.parked == nil || !t.parked.Throttled || int(f.count.Load()) >= len(s.tokens)
 }
 
 func (s *Scheduler) flowLocked(id flowID) *flow {
@@ -95,17 +113,25 @@ func (s *Scheduler) flowLocked(id flowID) *flow {
 }
 
 // addScoreLocked changes the score of f within its bounds.
-func (f *flow) addScoreLocked(n int32) { f.score.Store(min(max(f.score.Load()+n, 0), blockedScore)) }
+func (f *flow) addScoreLocked(d time.Duration) {
+	var least time.Duration
+	if f.computing {
+		least = shortTurn
+	}
+	score := time.Duration(f.score.Load()) + d
+	f.score.Store(int64(min(max(score, least), maxScore)))
+}
 
 // noteLasted records that a turn of t has lasted on a token before the monitor noticed.
-func (s *Scheduler) noteLasted(t *Task) {
+func (s *Scheduler) noteLasted(t *Task, took time.Duration) {
 	s.mu.Lock()
-	s.flowLocked(t.flow).addScoreLocked(lastedScore)
+	s.flowLocked(t.flow).addScoreLocked(took)
 	s.mu.Unlock()
 }
 
-// divert queues t in its flow, if that is slow. A scheduler that is closing runs all turns on tokens.
-func (s *Scheduler) divert(t *Task) (queued bool) {
+// divert queues t in its flow, if that is slow. A scheduler that is closing runs all turns on tokens. If the caller is
+// about to finish a turn of the flow after, it starts the next turn itself.
+func (s *Scheduler) divert(t *Task, after *flow) (queued bool) {
 	f := s.slowFlow(t)
 	if f == nil {
 		return false
@@ -116,7 +142,11 @@ func (s *Scheduler) divert(t *Task) (queued bool) {
 		return false
 	}
 	f.queue.push(t)
-	s.dispatchLocked(f)
+	if f == after {
+		s.mu.Unlock()
+	} else {
+		s.dispatchLocked(f)
+	}
 	return true
 }
 
@@ -125,18 +155,25 @@ func (f *flow) hasCapacityLocked() bool { return f.queue.n > 0 && len(f.turns) <
 
 // dispatchLocked starts as many turns of f as it may. It is called with mu held and returns without it.
 func (s *Scheduler) dispatchLocked(f *flow) {
+	if f.score.Load() == 0 && f.queue.n > 0 {
+		s.returnToTokensLocked(f)
+		defer s.wakeForShared()
+	}
 	for f.hasCapacityLocked() && f.starting < startingPerToken*len(s.tokens) {
 		t := f.queue.pop()
 		f.starting++
+		d := &detachedTurn{created: s.Now()}
+		d.starting.Store(true)
 		if t.plain {
 			p := plainOf(t)
 			p.holding = true
-			s.detachLocked(&p.runner, f).starting.Store(true)
+			d.runner = &p.runner
+			f.addLocked(d)
 			s.mu.Unlock()
 			p.woken <- struct{}{}
 		} else {
 			w, spare := s.workerLocked()
-			w.assignLocked(t, f).starting.Store(true)
+			w.assignLocked(t, f, d)
 			s.mu.Unlock()
 			w.start(spare)
 		}
@@ -146,13 +183,19 @@ func (s *Scheduler) dispatchLocked(f *flow) {
 	s.flowChanged()
 }
 
-// detachLocked makes the turn of r a detached turn of f.
-func (s *Scheduler) detachLocked(r *runner, f *flow) *detachedTurn {
-	d := &detachedTurn{flow: f, runner: r, index: len(f.turns), created: s.Now()}
+// returnToTokensLocked moves the tasks of f to the front of the shared queue.
+func (s *Scheduler) returnToTokensLocked(f *flow) {
+	s.shared.prepend(&f.queue)
+	s.glen.Store(int32(s.shared.n))
+}
+
+// addLocked makes d the turn of its runner, and counts it in f.
+func (f *flow) addLocked(d *detachedTurn) {
+	d.flow, d.index = f, len(f.turns)
 	f.turns = append(f.turns, d)
+	f.count.Add(1)
 	f.started++
-	r.detached.Store(d)
-	return d
+	d.runner.detached.Store(d)
 }
 
 // begin is called by a runner that has been given a detached turn, before it runs the turn.
@@ -162,11 +205,8 @@ func (s *Scheduler) begin(d *detachedTurn) {
 		d.flow.starting--
 		s.dispatchLocked(d.flow)
 	}
-	d.began = max(s.refresh(), 1)
+	d.began = s.refresh()
 }
-
-// lasted reports whether the turn has taken longer than longTurn. Only its runner may call it.
-func (d *detachedTurn) lasted(now int64) bool { return d.began == 0 || now-d.began > longTurn }
 
 // settleDetached is Task.ended for a turn that runs on r without a token.
 func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
@@ -174,7 +214,7 @@ func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
 	if d == nil { // the monitor is detaching it right now
 		return t.ended(true, false)
 	}
-	lasted := d.lasted(s.refresh())
+	lasted := s.refresh()-d.began > longTurn
 	return t.ended(lasted, lasted && d.computed.Load())
 }
 
@@ -188,13 +228,12 @@ func (s *Scheduler) finishLocked(r *runner) *flow {
 	f.turns[d.index].index = d.index
 	f.turns[last] = nil
 	f.turns = f.turns[:last]
+	f.count.Add(-1)
 	f.finished++
-	switch {
-	case d.began == 0: // the monitor has scored it
-	case d.lasted(s.refresh()):
-		f.addScoreLocked(lastedScore)
-	default:
-		f.addScoreLocked(-1)
+	if took := time.Duration(s.refresh() - d.began); took > longTurn {
+		f.addScoreLocked(took)
+	} else {
+		f.addScoreLocked(-max(took, shortTurn))
 	}
 	return f
 }

@@ -33,8 +33,8 @@ var starters = map[string]func(s *Scheduler, key Key, f func()){
 	},
 	"plain": func(s *Scheduler, key Key, f func()) {
 		go func() {
-			var p Plain
-			s.Init(&p, key)
+			p := &Plain{}
+			s.Init(p, key)
 			p.Acquire()
 			defer p.Release()
 			f()
@@ -176,11 +176,12 @@ func TestFlowReturnsToTokens(t *testing.T) {
 			return false
 		})
 		SetKey(&j.Task, key)
-		for range 2 * blockedScore {
+		const want = int(maxScore / shortTurn)
+		for range 2 * want {
 			s.Ready(&j.Task, nil)
 			synctest.Wait()
 		}
-		if detached != blockedScore {
+		if detached != want {
 			t.Errorf("%d turns were detached", detached)
 		}
 	})

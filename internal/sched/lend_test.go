@@ -272,13 +272,13 @@ func lenderServesOthers(t *testing.T, brief bool, lend func(*Scheduler, *Task, *
 	})
 }
 
-// A Plain whose token the monitor takes during a lent turn gets another turn, on a token because its own flow is not slow.
+// A Plain whose token the monitor takes during a lent turn gets another token, because its own flow is not slow.
 func TestPlainRegainsALostToken(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *Scheduler) {
 		p := newPlain(s)
 		p.Acquire()
 		var a answer
-		callee := newJob(func(c *Coro) bool { s.take(c.w.tok.Load(), &c.w.runner); return false })
+		callee := newJob(func(c *Coro) bool { s.take(c.w.tok.Load(), &c.w.runner, true); return false })
 		SetKey(&callee.Task, NewKey())
 		if !s.Lend(&callee.Task, &a, p) || p.holding {
 			t.Error("the token was not taken")

@@ -94,6 +94,7 @@ type observation struct {
 
 	Blocked, Runnable, Computing, Overdue int
 
+	Lasting      int           // of the computing turns, those that were also active at the previous observation
 	Syscalls     int           // of the blocked turns
 	NewlyBlocked int           // turns that were not known to have blocked
 	CPU          time.Duration // used since the previous observation
@@ -166,12 +167,21 @@ func (o *observation) addActive(turn sample) {
 		o.Overdue++
 	case computing:
 		o.Computing++
+		if h.active > 0 {
+			o.Lasting++
+		}
 	case h.blocked && h.age > residentAge:
 		o.Blocked++
 	default:
 		o.Runnable++
 	}
 	h.active += o.Elapsed
+}
+
+// waiters returns by how many the turns that have just blocked outnumber those that need a CPU. Turns that contend for a
+// lock block too, but detaching them only adds to the contention.
+func (o observation) waiters() int {
+	return max(min(o.NewlyBlocked, o.Blocked)-o.Runnable-o.Computing, 0)
 }
 
 // limiter is the state of the decision for one flow.

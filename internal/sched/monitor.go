@@ -117,7 +117,7 @@ func (s *Scheduler) checkTokens() {
 		case g == 0:
 		case lasted || s.blocksOthers(k, r, g):
 			pausepoint.Here("sched: turn found stuck, its token not taken")
-			s.take(k, r)
+			s.take(k, r, lasted)
 		}
 	}
 }
@@ -133,8 +133,13 @@ func (s *Scheduler) blocksOthers(k *token, r *runner, g uintptr) bool {
 	return still == g && k.flagged.Load()
 }
 
-// take detaches the turn of r, and gives its token to another worker.
-func (s *Scheduler) take(k *token, r *runner) {
+// take detaches the turn of r, and gives its token to another worker. lasted says that it has run for a tick.
+func (s *Scheduler) take(k *token, r *runner, lasted bool) {
+	now := s.Now()
+	d := &detachedTurn{runner: r, taken: true, created: now, began: now}
+	if lasted {
+		d.began -= longTurn + 1
+	}
 	s.mu.Lock()
 	if !r.tok.CompareAndSwap(k, nil) {
 		s.mu.Unlock()
@@ -145,8 +150,8 @@ func (s *Scheduler) take(k *token, r *runner) {
 	k.guest.Store(nil)
 	id, _ := r.current()
 	f := s.flowLocked(id)
-	s.detachLocked(r, f)
-	f.addScoreLocked(lastedScore)
+	f.addLocked(d)
+	f.addScoreLocked(seenScore)
 	if k.worker.Load() {
 		s.endedLocked()
 	}

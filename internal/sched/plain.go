@@ -3,6 +3,7 @@
 package sched
 
 import (
+	"time"
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/goid"
@@ -122,7 +123,7 @@ func (p *Plain) Release() {
 	}
 	p.holding = false
 	if lasted { // where many wait, the monitor is itself late
-		s.noteLasted(&p.task)
+		s.noteLasted(&p.task, time.Duration(s.Now()-p.since))
 	}
 	p.long = p.task.ended(lasted, false)
 	if !k.hasWork() && s.glen.Load() == 0 {

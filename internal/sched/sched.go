@@ -67,9 +67,7 @@ func (s *Scheduler) Close() {
 	spare := s.spare
 	s.spare = nil
 	for _, f := range s.flows {
-		for t := f.queue.pop(); t != nil; t = f.queue.pop() {
-			s.pushLocked(t)
-		}
+		s.returnToTokensLocked(f)
 	}
 	s.mu.Unlock()
 	for _, w := range spare {
@@ -187,7 +185,7 @@ func (s *Scheduler) pushLocal(t *Task, k *token, w *worker) {
 // push queues a task in its flow if that is slow. Otherwise it queues it for any worker, and sees to it that one is awake.
 func (s *Scheduler) push(t *Task) {
 	t.readyAt = stampOf(s.Now())
-	if s.divert(t) {
+	if s.divert(t, nil) {
 		return
 	}
 	s.mu.Lock()
@@ -216,6 +214,12 @@ func (s *Scheduler) popLocked() *Task {
 
 // requeue puts a task whose quantum is over behind the others. The caller runs on w.
 func (s *Scheduler) requeue(t *Task, w *worker) {
+	if d := w.detached.Load(); d != nil {
+		t.readyAt = stampOf(w.last)
+		if s.divert(t, d.flow) {
+			return
+		}
+	}
 	k := w.tok.Load()
 	if k == nil || s.glen.Load() > 0 || s.slowFlow(t) != nil {
 		s.push(t)

@@ -66,6 +66,20 @@ func (l *list) push(t *Task) {
 	l.n++
 }
 
+// prepend moves all tasks of front before those of l.
+func (l *list) prepend(front *list) {
+	if front.n == 0 {
+		return
+	}
+	front.tail.next = l.head
+	if l.tail == nil {
+		l.tail = front.tail
+	}
+	l.head = front.head
+	l.n += front.n
+	*front = list{}
+}
+
 func (l *list) pop() *Task {
 	t := l.head
 	if t == nil {

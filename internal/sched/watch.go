@@ -80,9 +80,8 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	s.mu.Lock()
 	f.limit = int(f.limiter.limit)
 	f.expensive = f.limiter.cost() >= longTurn
-	if o.NewlyBlocked > 0 {
-		f.addScoreLocked(blockedScore)
-	}
+	f.computing = o.Lasting+o.Overdue > 0
+	f.addScoreLocked(time.Duration(o.waiters()) * seenScore)
 	if s.record != nil {
 		s.record(f, f.limiter.last)
 	}

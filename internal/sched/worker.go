@@ -5,6 +5,7 @@ package sched
 import (
 	"iter"
 	"runtime"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/goid"
 )
@@ -13,6 +14,7 @@ const (
 	slotTurns   = 32      // the slot is passed over every so many picks, so that two chatting tasks cannot keep a worker
 	longTurn    = 1e6     // ns: a turn that lasts this long ends, and makes its flow slow
 	slowMessage = 4_000   // ns: where messages take longer than this, the clock is read after each
+	divertRun   = 256     // tasks that a worker diverts before it lets other goroutines run
 	maxUnread   = 64      // messages between two readings, where they take less
 	shareAfter  = 100_000 // ns that short tasks wait in a worker's queue before another worker is woken for them
 	yieldEvery  = 200_000 // ns after which a worker lets other goroutines run
@@ -55,10 +57,11 @@ func (w *worker) hold(k *token) {
 }
 
 // assignLocked gives the worker a detached turn of t to run.
-func (w *worker) assignLocked(t *Task, f *flow) *detachedTurn {
+func (w *worker) assignLocked(t *Task, f *flow, d *detachedTurn) {
 	w.holding = true
 	w.task = t
-	return w.s.detachLocked(&w.runner, f)
+	d.runner = &w.runner
+	f.addLocked(d)
 }
 
 // start runs a worker that workerLocked has returned.
@@ -92,6 +95,9 @@ type Coro struct {
 	yield  func(struct{}) bool
 
 	flipped, stopped bool // next and yield have changed sides, see enter; and it is to end
+
+	// Throttled says that the turn parks because it produces faster than another task consumes. Turn only.
+	Throttled bool
 
 	// Label is free for the owner of the tasks: what the coroutine's goroutine is labelled with. Turn only.
 	Label any
@@ -157,7 +163,7 @@ func (c *Coro) Lost() bool { return c.w.tok.Load() == nil && !c.w.startedDetache
 
 func (w *worker) startedDetached() bool {
 	d := w.detached.Load()
-	return d != nil && d.began != 0
+	return d != nil && !d.taken
 }
 
 // Settle records how the turn went, and reports whether the task's turns run long. Turn calls it while its task cannot be
@@ -169,7 +175,7 @@ func (c *Coro) Settle() (long bool) {
 		return w.s.settleDetached(c.task, &w.runner)
 	}
 	if lasted {
-		w.s.noteLasted(c.task)
+		w.s.noteLasted(c.task, time.Duration(w.last-w.begun))
 	}
 	return c.task.ended(lasted, false)
 }
@@ -302,12 +308,12 @@ func (w *worker) nextDetached() bool {
 	if w.task == nil {
 		s.mu.Lock()
 		f := s.finishLocked(&w.runner)
-		if !f.hasCapacityLocked() || f.queue.head.plain {
+		if !f.hasCapacityLocked() || f.queue.head.plain || f.score.Load() == 0 {
 			s.live++
 			s.dispatchLocked(f)
 			return false
 		}
-		w.assignLocked(f.queue.pop(), f)
+		w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
 		expensive := f.expensive
 		s.dispatchLocked(f)
 		if expensive { // the last turn may have woken goroutines, such as the writer of a connection
@@ -474,14 +480,17 @@ func (w *worker) rest() {
 
 // pick takes the task to run next. It diverts tasks whose flows have become slow since they were queued.
 func (w *worker) pick(k *token) *Task {
-	for {
+	for diverted := 1; ; diverted++ {
 		t := w.pop(k)
 		if t == nil || w.s.slowFlow(t) == nil {
 			return t
 		}
 		w.g = 0
-		if !w.s.divert(t) {
+		if !w.s.divert(t, nil) {
 			return t
+		}
+		if diverted%divertRun == 0 { // the first detached turns may show that the flow is not slow after all
+			w.rest()
 		}
 	}
 }

@@ -23,7 +23,7 @@ func TestTokenTakenBetweenTurns(t *testing.T) {
 		s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil)
 		<-time.After(time.Second)
 		k := s.tokens[0]
-		s.take(k, k.holder.Load()) // as the monitor does after a stale sample
+		s.take(k, k.holder.Load(), true) // as the monitor does after a stale sample
 		if s.detachedTurns() != 1 {
 			t.Error("the token was not taken")
 		}
