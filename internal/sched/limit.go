@@ -23,9 +23,8 @@ const (
 
 	// The cost of a turn is its CPU time. Go preempts a goroutine after maxCost at the latest, so a longer turn delays
 	// others no more than that.
-	minCost   = 25 * time.Microsecond
-	cheapCost = 250 * time.Microsecond
-	maxCost   = 20 * time.Millisecond
+	minCost = 25 * time.Microsecond
+	maxCost = 20 * time.Millisecond
 
 	// Until turns have been measured, a cost is assumed. It fades as turns finish, and as they stay blocked.
 	assumedCost  = 2 * time.Millisecond
@@ -252,7 +251,7 @@ func (l limiter) allowance(o observation) (usual, most int) {
 	switch {
 	case o.Computing >= surgeFactor*(o.CPUs+1) && l.cost() < longTurn:
 		most = 0
-	case l.blocking < l.turns/8 && l.cost() > cheapCost:
+	case l.blocking < l.turns/8:
 		// A backlog keeps the CPUs busy while other turns are blocked. Turns that only compute need none.
 		most = min(most, o.CPUs+o.Blocked)
 	}
