@@ -18,7 +18,7 @@ func (internals) SampleOf(t *sched.Task) Sample {
 	return s
 }
 
-// plainAllocation has the layout that newPlain allocates.
+// plainAllocation is a plain process. Its parts live equally long, so they are allocated together.
 type plainAllocation struct {
 	Self
 	plainProcess

@@ -60,10 +60,7 @@ func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error)
 var plainKind = kindFor(nil, "process")
 
 func (n *Node) newPlain(fn func(*Self) error, key sched.Key) *Self {
-	both := &struct { // both live as long
-		Self
-		plainProcess
-	}{}
+	both := &plainAllocation{}
 	p := &both.Self
 	p.kind, p.limits, p.scheduled = plainKind, &n.cfg.limits, true
 	p.node = n
