@@ -18,6 +18,20 @@ func (internals) SampleOf(t *sched.Task) Sample {
 	return s
 }
 
+// AwaitsTurn reports whether a server has work, and its handler has not started. The answer can be out of date.
+func (internals) AwaitsTurn(n *Node, pid PID) bool {
+	p := n.procs.get(pid)
+	if p == nil {
+		return false
+	}
+	if co := p.co.Load(); co != nil && co.MayRun(&p.Task) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.scheduled && (p.ext == nil || p.ext.suspended == nil)
+}
+
 // plainAllocation is a plain process. Its parts live equally long, so they are allocated together.
 type plainAllocation struct {
 	Self

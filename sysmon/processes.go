@@ -166,6 +166,9 @@ func (g *gauges) track(s *banyan.Sample, running map[banyan.PID]run, now time.Ti
 	switch {
 	case known && r.turns == s.Turns:
 		g.backlog.stalled++
+		if nodeHooks.AwaitsTurn(g.node, s.PID) { // it is not stuck, and the alarm LongWait covers it
+			r.since = now
+		}
 	case len(running) >= 2*g.backlog.goroutines+maxTracked:
 		return r, false
 	default:

@@ -110,6 +110,28 @@ func TestLongWaitNamesServer(t *testing.T) {
 	})
 }
 
+// A server that waits for its turn is not in a handler, also when there are more goroutines than waiting servers.
+func TestWaitingServerIsNotStuck(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := nodeWithWaiter(t)
+		g := newGauges(n)
+		limits := Limits{}.withDefaults()
+		var readings []Reading
+		for poll := range 3 { // the scheduler's clock does not move, so the server keeps waiting
+			readings, _ = g.read(time.Now().Add(time.Duration(poll)*10*limits.Handler), &limits)
+		}
+		var stuck []string
+		for _, r := range readings {
+			if r.Kind == LongHandler {
+				stuck = append(stuck, r.On)
+			}
+		}
+		if len(stuck) != 1 || stuck[0] == "thumbnails" {
+			t.Errorf("stuck: %q, want only the server that is in its handler", stuck)
+		}
+	})
+}
+
 func plainImporter(*banyan.Self) error { return nil }
 
 // This also checks that the root package finds a plain process from its task.

@@ -19,6 +19,12 @@ type Waits struct {
 	Total   time.Duration // the sum of all waits since the scheduler's start, sampled at each tick; it may wrap around
 }
 
+// MayRun is [Coro.Runs] for any goroutine. It does not synchronize, so the answer can be out of date.
+//
+//go:norace
+//go:noinline
+func (c *Coro) MayRun(t *Task) bool { return c.task == t }
+
 // IsPlain reports whether t is the task of a [Plain]. It is not a method, because owners embed their task.
 func IsPlain(t *Task) bool { return t.plain }
 
