@@ -26,19 +26,34 @@ const (
 	stackPreempt     = ^uintptr(0) - 1313
 )
 
-// statusOffset returns the offset of the status in a goroutine's record, or 0 if it was not found.
-var statusOffset = sync.OnceValue(findStatus)
+// The runtime's field g.waitreason follows the status. Its values are those of Go 1.26 and 1.27.
+const (
+	reasonOffset    = 32
+	reasonSemaphore = 13
+	reasonCoroutine = 38
+
+	// Assists, scans, and the start and end of a collection.
+	gcReasons uint64 = 1<<1 | 1<<4 | 1<<5 | 1<<7 | 1<<27 | 1<<30 | 1<<32 | 1<<33 | 1<<34
+)
+
+// layout is what the self-test has found in a goroutine's record.
+type layout struct {
+	status  uintptr // the offset; 0 if it was not found
+	reasons bool    // the reasons for a wait have the expected place and values
+}
+
+var knownLayout = sync.OnceValue(findLayout)
 
 // StateOf returns the state of the goroutine with the given ID. The state may have changed by the time it returns. If
 // the goroutine has exited, the result is meaningless.
 func StateOf(id uintptr) State {
-	offset := statusOffset()
-	if offset == 0 {
+	layout := knownLayout()
+	if layout.status == 0 {
 		return Unknown
 	}
-	switch status(id, offset) {
+	switch status(id, layout.status) {
 	case statusWaiting:
-		return Blocked
+		return layout.waitState(id)
 	case statusSyscall:
 		return InSyscall
 	case statusRunnable:
@@ -52,11 +67,25 @@ func StateOf(id uintptr) State {
 	return Running
 }
 
+func (l layout) waitState(id uintptr) State {
+	switch why := reason(id, l.status); {
+	case !l.reasons:
+		return Blocked
+	case gcReasons>>why&1 != 0:
+		return Preempted
+	case why == reasonSemaphore:
+		return Contended
+	}
+	return Blocked
+}
+
+func reason(id, statusOffset uintptr) uint8 { return uint8(peek(id + statusOffset + reasonOffset)) }
+
 func status(id, offset uintptr) uint32 { return uint32(peek(id+offset)) &^ statusScan }
 
-// findStatus returns the offset of the only word that says "running" in a running coroutine, and "waiting" in a
+// findLayout looks for the only word that says "running" in a running coroutine, and "waiting" in a
 // suspended one.
-func findStatus() (offset uintptr) {
+func findLayout() (found layout) {
 	var running [words]bool
 	next, stop := iter.Pull(func(yield func(uintptr) bool) {
 		for i := range running {
@@ -70,10 +99,11 @@ func findStatus() (offset uintptr) {
 		if !ran || status(id, uintptr(i)*8) != statusWaiting {
 			continue
 		}
-		if offset != 0 {
-			return 0
+		if found.status != 0 {
+			return layout{}
 		}
-		offset = uintptr(i) * 8
+		found.status = uintptr(i) * 8
 	}
-	return offset
+	found.reasons = reason(id, found.status) == reasonCoroutine
+	return found
 }

@@ -56,6 +56,39 @@ func TestStateOfBlockedGoroutines(t *testing.T) {
 	wg.Wait()
 }
 
+// Of two goroutines that accept on one listener, one waits for the other.
+func TestStateOfContendedGoroutine(t *testing.T) {
+	if !knownLayout().reasons {
+		t.Fatal("the reasons for waits have changed: compare state_asm.go with the runtime's runtime2.go")
+	}
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var wg sync.WaitGroup
+	accept := func() { _, _ = listener.Accept() }
+	await(t, start(&wg, accept), Blocked)
+	await(t, start(&wg, accept), Contended)
+	listener.Close()
+	wg.Wait()
+}
+
+// A goroutine that only collects garbage waits for the collector, which counts as computing.
+func TestStateOfCollectingGoroutine(t *testing.T) {
+	var wg sync.WaitGroup
+	var stop atomic.Bool
+	id := start(&wg, func() {
+		for !stop.Load() {
+			runtime.GC()
+		}
+	})
+	for status(id, knownLayout().status) != statusWaiting || StateOf(id) != Preempted {
+		runtime.Gosched()
+	}
+	stop.Store(true)
+	wg.Wait()
+}
+
 // On one CPU, a goroutine that the test can observe does not run.
 func TestStateOfRunnableGoroutines(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))

@@ -57,8 +57,8 @@ type flow struct {
 type detachedTurn struct {
 	flow     *flow
 	runner   *runner
-	index    int // in flow.turns; guarded by Scheduler.mu
-	created  int64
+	index    int         // in flow.turns; guarded by Scheduler.mu
+	created  int64       // when it was started or detached
 	starting atomic.Bool // it counts in flow.starting
 	began    int64       // set by begin, or by the monitor that has detached it
 	taken    bool        // the monitor has detached it
@@ -104,7 +104,7 @@ func (s *Scheduler) startsDetached(t *Task, f *flow) bool {
 func (s *Scheduler) flowLocked(id flowID) *flow {
 	f := s.flowByID[id].Load()
 	if f == nil {
-		f = &flow{limit: len(s.tokens)}
+		f = &flow{limit: len(s.tokens), observedAt: s.Now() - int64(tick)}
 		f.limiter = newLimiter(len(s.tokens), id&computedBit != 0)
 		s.flows = append(s.flows, f)
 		s.flowByID[id].Store(f)

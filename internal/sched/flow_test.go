@@ -4,6 +4,7 @@ package sched
 
 import (
 	"runtime"
+	"runtime/metrics"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -82,6 +83,75 @@ func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 	}
 }
 
+// A turn that waits for the garbage collector is not blocked.
+func TestAllocatingTurnsAreBounded(t *testing.T) {
+	needStates(t)
+	s := newSched(t, 2)
+	var stop atomic.Bool
+	var started atomic.Int32
+	var garbage atomic.Pointer[[]*int]
+	var all sync.WaitGroup
+	all.Add(1000)
+	key := NewKey()
+	for range 1000 {
+		starters["task"](s, key, func() {
+			defer all.Done()
+			started.Add(1)
+			for !stop.Load() {
+				pointers := make([]*int, 1000)
+				for i := range pointers {
+					pointers[i] = new(int)
+				}
+				garbage.Store(&pointers)
+			}
+		})
+	}
+	cycles := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}}
+	metrics.Read(cycles)
+	for until := cycles[0].Value.Uint64() + 100; cycles[0].Value.Uint64() < until; metrics.Read(cycles) {
+		<-time.After(10 * ms)
+	}
+	t.Log(started.Load(), "turns compute")
+	if started.Load() > 40 {
+		t.Error("that is too many")
+	}
+	stop.Store(true)
+	all.Wait()
+}
+
+// A task has waited only since it became ready, also if it passes the slot, or the token of another scheduler.
+func TestWaitOfTaskThatATurnMakesReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, other := newSched(t, 1), newSched(t, 1)
+		<-time.After(time.Hour)
+		check := func() {
+			if waits := s.Waits(); waits.Ready == 0 || waits.Longest > tick {
+				t.Errorf("%+v", waits)
+			}
+		}
+		hold := make(chan struct{})
+		stuck := newJob(func(*Coro) bool {
+			<-hold
+			return false
+		})
+		makeSlow(s, &stuck.Task)
+		s.Ready(&stuck.Task, nil)
+		nothing := func(*Coro) bool { return false }
+		s.Ready(&newJob(func(c *Coro) bool {
+			other.Ready(&newJob(nothing).Task, c)
+			other.Ready(&newJob(nothing).Task, c)
+			check()
+			late := newJob(nothing)
+			s.Ready(&late.Task, c)
+			late.flow = stuck.flow // as if its flow had become slow, and full
+			return false
+		}).Task, nil)
+		synctest.Wait()
+		check()
+		close(hold)
+	})
+}
+
 // Turns that never return do not stop other turns with the same key.
 func TestEndlessTurnsDoNotStopTheirFlow(t *testing.T) {
 	s := newSched(t, 2)
@@ -112,6 +182,10 @@ func TestFlowLearnsThatItsTurnsBlock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newSched(t, 2)
 				key := NewKey()
+				for range 2000 { // a node with steady traffic, whose monitor has not slept for long
+					synchronize(s)
+					<-time.After(tick / 2)
+				}
 				const tasks = 2000
 				burst := func() (within10ms int32) {
 					var started atomic.Int32

@@ -76,8 +76,8 @@ func (g *Guest) Run() (onDuty bool) {
 	returned := false
 	defer func() {
 		if !returned { // a handler called runtime.Goexit, which ends this goroutine
-			g.w.noteLoss()
 			g.giveBack()
+			g.w.noteLoss()
 			if g.state.CompareAndSwap(inTurn, dismissed) {
 				g.late()
 			}

@@ -12,8 +12,8 @@ import (
 //
 // The monitor passes the state of each turn to observe, and the result to shares.decide. The limit is the number of
 // blocked turns, which cost nothing, plus an allowance of runnable turns, which depends on the CPU time of a turn. The
-// limit rises only as fast as the CPUs could run the additional turns, because a turn that is
-// blocked now may compute later, and nothing can stop it then.
+// limit rises only as fast as the CPUs could run the additional turns, because a turn that is blocked now may compute
+// later, and nothing can stop it then.
 
 const (
 	// backlog is the CPU time, for each CPU, that the runnable turns of a flow may need. Everything else in Go's run
@@ -25,6 +25,9 @@ const (
 	// others no more than that.
 	minCost = 25 * time.Microsecond
 	maxCost = 20 * time.Millisecond
+
+	// maxSample bounds the CPU time that one sample stands for. The whole program may have been paused.
+	maxSample = 500 * time.Millisecond
 
 	// Until turns have been measured, a cost is assumed. It fades as turns finish, and as they stay blocked.
 	assumedCost  = 2 * time.Millisecond
@@ -111,9 +114,12 @@ func observe(turns []sample, elapsed time.Duration, cpus int) observation {
 	}
 	for _, turn := range turns {
 		turn.history.age += elapsed
-		if turn.state == goid.Blocked || turn.state == goid.InSyscall {
+		switch {
+		case turn.state == goid.Blocked, turn.state == goid.InSyscall:
 			o.addBlocked(turn)
-		} else {
+		case turn.state == goid.Contended && turn.history.cpu == 0: // or else it probably waits for the collector
+			o.Blocked++
+		default:
 			o.addActive(turn)
 		}
 	}
@@ -148,7 +154,7 @@ func (o *observation) addActive(turn sample) {
 		used := min(o.Elapsed, maxCost-h.cpu)
 		if turn.state == goid.Running {
 			// This sample stands for all turns that its CPU has run meanwhile, and for those on the monitor's CPU.
-			used = o.Elapsed + o.Elapsed/time.Duration(max(o.CPUs-1, 1))
+			used = min(o.Elapsed+o.Elapsed/time.Duration(max(o.CPUs-1, 1)), maxSample)
 		}
 		h.cpu += used
 		o.CPU += used
@@ -169,7 +175,7 @@ func (o *observation) addActive(turn sample) {
 		if h.active > 0 {
 			o.Lasting++
 		}
-	case h.blocked && h.age > residentAge:
+	case h.blocked && h.age > residentAge && h.active < residentAge:
 		o.Blocked++
 	default:
 		o.Runnable++
@@ -235,11 +241,17 @@ func (l limiter) next(o observation) limiter {
 
 	target := free + float64(usual)
 	if l.limit < target {
-		l.limit = min(l.limit+capacity*growthFactor, target)
+		// The cost may be a guess. So the growth also depends on the turns that have shown that they do not compute.
+		harmless := o.Blocked + o.NewlyBlocked + o.Finished
+		growth := min(capacity*growthFactor, float64(o.CPUs+2*harmless))
+		l.limit = min(l.limit+growth, target)
 	} else {
 		l.limit -= (l.limit - target) * float64(o.Elapsed) / float64(o.Elapsed+shrinkTime)
 	}
 	l.limit = min(l.limit, free+float64(most))
+	if o.Syscalls > 0 { // each further turn may need a thread too
+		l.limit = min(l.limit, free+float64(maxThreads-o.Threads))
+	}
 	l.limit = max(l.limit, float64(o.CPUs))
 	return l
 }

@@ -21,17 +21,19 @@ func TestObserve(t *testing.T) {
 		states []goid.State // of one turn, 10 ms apart
 		want   observation  // the last one
 	}{
-		"blocked":          {repeat(goid.Blocked, 1), observation{Blocked: 1, NewlyBlocked: 1}},
-		"still blocked":    {repeat(goid.Blocked, 2), observation{Blocked: 1}},
-		"in a system call": {repeat(goid.InSyscall, 2), observation{Blocked: 1, Syscalls: 1}},
-		"computes":         {repeat(goid.Preempted, 2), observation{Computing: 1, Lasting: 1, CPU: 10 * ms}},
-		"runs":             {repeat(goid.Running, 1), observation{Computing: 1, CPU: 20 * ms}},
-		"beyond maxCost":   {repeat(goid.Preempted, 3), observation{Computing: 1, Lasting: 1}},
-		"never returns":    {repeat(goid.Preempted, 11), observation{Overdue: 1}},
-		"waits for a CPU":  {repeat(goid.Runnable, 200), observation{Runnable: 1}},
-		"woken":            {append(repeat(goid.Blocked, 5), goid.Runnable), observation{Runnable: 1}},
-		"resident, woken":  {append(repeat(goid.Blocked, 100), goid.Runnable), observation{Blocked: 1}},
-		"overdue, blocks":  {append(repeat(goid.Preempted, 11), goid.Blocked), observation{Blocked: 1, NewlyBlocked: 1}},
+		"blocked":             {repeat(goid.Blocked, 1), observation{Blocked: 1, NewlyBlocked: 1}},
+		"still blocked":       {repeat(goid.Blocked, 2), observation{Blocked: 1}},
+		"in a system call":    {repeat(goid.InSyscall, 2), observation{Blocked: 1, Syscalls: 1}},
+		"shares a socket":     {repeat(goid.Contended, 2), observation{Blocked: 1}},
+		"starts a collection": {append(repeat(goid.Preempted, 2), goid.Contended), observation{Computing: 1, Lasting: 1}},
+		"computes":            {repeat(goid.Preempted, 2), observation{Computing: 1, Lasting: 1, CPU: 10 * ms}},
+		"runs":                {repeat(goid.Running, 1), observation{Computing: 1, CPU: 20 * ms}},
+		"beyond maxCost":      {repeat(goid.Preempted, 3), observation{Computing: 1, Lasting: 1}},
+		"never returns":       {repeat(goid.Preempted, 11), observation{Overdue: 1}},
+		"waits for a CPU":     {repeat(goid.Runnable, 200), observation{Runnable: 1}},
+		"woken":               {append(repeat(goid.Blocked, 5), goid.Runnable), observation{Runnable: 1}},
+		"resident, woken":     {append(repeat(goid.Blocked, 100), goid.Runnable), observation{Blocked: 1}},
+		"overdue, blocks":     {append(repeat(goid.Preempted, 11), goid.Blocked), observation{Blocked: 1, NewlyBlocked: 1}},
 	} {
 		var h history
 		var got observation
@@ -73,6 +75,23 @@ func TestLimit(t *testing.T) {
 		c.seen.Elapsed, c.seen.CPUs = ms, 2
 		if got := int(c.from.next(c.seen).limit); got != c.want {
 			t.Errorf("%s: the limit is %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// System calls that never return, as on a dead mount, must not use up Go's threads.
+func TestThreadsAreBounded(t *testing.T) {
+	for _, cpus := range []int{2, 64} {
+		s, l := shares{cpus: cpus}, newLimiter(cpus, false)
+		stuck := 0
+		for range 100_000 {
+			started := max(int(l.limit)-stuck, 0)
+			stuck += started
+			o := observation{Elapsed: ms, CPUs: cpus, Blocked: stuck, Syscalls: stuck, NewlyBlocked: started, Started: started}
+			l = s.decide(l, o)
+		}
+		if stuck != maxThreads {
+			t.Errorf("%d CPUs: %d turns are in system calls", cpus, stuck)
 		}
 	}
 }

@@ -173,7 +173,7 @@ func (s *Scheduler) ReadyBehind(t *Task, from *Coro) {
 
 // pushLocal queues a task at the token that w has, or had a moment ago.
 func (s *Scheduler) pushLocal(t *Task, k *token, w *worker) {
-	t.readyAt = stampOf(s.now.Load())
+	t.readyAt = stampOf(w.s.now.Load()) // k may belong to another node of this program
 	k.push(t)
 	if w.tok.Load() != k {
 		s.flush(k)

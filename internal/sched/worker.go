@@ -499,8 +499,10 @@ func (w *worker) pick(k *token) *Task {
 func (w *worker) pop(k *token) *Task {
 	s := w.s
 	t := k.takeSlot()
+	if t != nil {
+		t.readyAt = stampOf(w.last) // it may still go to a queue
+	}
 	if t != nil && w.picks%slotTurns == 0 {
-		t.readyAt = stampOf(w.last)
 		k.push(t)
 		t = s.popShared()
 	}
