@@ -3,8 +3,11 @@
 package sched
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/goid"
 )
 
 // A turn that blocks or computes for long must not hold a token. Such a turn is detached: it has a goroutine of its
@@ -30,9 +33,10 @@ const (
 	seenScore = 2 * tick              // added for a turn that the monitor has seen blocked, or has detached
 )
 
-// startingPerToken bounds the turns of a flow that have been started but have not run yet. Without it, a flow of cheap
-// turns that become expensive would start its whole queue before the monitor could notice.
-const startingPerToken = 8
+// freshPerToken bounds the fresh turns of a flow: those that have been started, and have not been seen to block. A limit
+// is high if the turns have been cheap. If they suddenly compute, the monitor would wait behind them in Go's run queue
+// before it could lower the limit. So the goroutine that starts a turn checks this bound itself.
+const freshPerToken = 8
 
 // flow is the tasks of one flowID. It is created when one of their turns lasts. Scheduler.mu guards its fields, except
 // where noted.
@@ -43,7 +47,7 @@ type flow struct {
 	queue     list            // ready tasks
 	turns     []*detachedTurn // in progress
 	limit     int             // of len(turns), for new turns; at least 1
-	starting  int             // turns that have not called begin
+	fresh     []*detachedTurn // the fresh turns, and some that no longer are
 	computing bool            // a turn computes for long: the flow stays slow, or more of them could start on tokens
 	expensive bool            // a turn costs more than longTurn
 
@@ -59,7 +63,9 @@ type detachedTurn struct {
 	runner   *runner
 	index    int         // in flow.turns; guarded by Scheduler.mu
 	created  int64       // when it was started or detached
-	starting atomic.Bool // it counts in flow.starting
+	starting atomic.Bool // its runner has not called begin
+	finished bool        // guarded by Scheduler.mu
+	overdue  atomic.Bool // the monitor no longer counts it
 	began    int64       // set by begin, or by the monitor that has detached it
 	taken    bool        // the monitor has detached it
 	computed atomic.Bool // the monitor has seen it compute for long
@@ -150,8 +156,35 @@ func (s *Scheduler) divert(t *Task, after *flow) (queued bool) {
 	return true
 }
 
-// hasCapacityLocked reports whether a task waits whose turn may start.
-func (f *flow) hasCapacityLocked() bool { return f.queue.n > 0 && len(f.turns) < f.limit }
+// state returns what the turn is doing, and whether it has begun.
+func (d *detachedTurn) state() (state goid.State, begun bool) {
+	_, g := d.runner.current()
+	if g == 0 || d.starting.Load() {
+		return goid.Runnable, false
+	}
+	return goid.StateOf(g), true
+}
+
+// staleLocked reports whether the turn is no longer fresh.
+func (d *detachedTurn) staleLocked() bool {
+	if d.finished || d.overdue.Load() {
+		return true
+	}
+	state, begun := d.state()
+	return begun && state != goid.Running && state != goid.Preempted
+}
+
+// mayStartLocked reports whether a task of f waits whose turn may start.
+func (s *Scheduler) mayStartLocked(f *flow) bool {
+	if f.queue.n == 0 || len(f.turns) >= f.limit {
+		return false
+	}
+	most := freshPerToken * len(s.tokens)
+	if len(f.fresh) >= most {
+		f.fresh = slices.DeleteFunc(f.fresh, (*detachedTurn).staleLocked)
+	}
+	return len(f.fresh) < most
+}
 
 // dispatchLocked starts as many turns of f as it may. It is called with mu held and returns without it.
 func (s *Scheduler) dispatchLocked(f *flow) {
@@ -159,9 +192,8 @@ func (s *Scheduler) dispatchLocked(f *flow) {
 		s.returnToTokensLocked(f)
 		defer s.wakeForShared()
 	}
-	for f.hasCapacityLocked() && f.starting < startingPerToken*len(s.tokens) {
+	for s.mayStartLocked(f) {
 		t := f.queue.pop()
-		f.starting++
 		d := &detachedTurn{created: s.Now()}
 		d.starting.Store(true)
 		if t.plain {
@@ -193,6 +225,9 @@ func (s *Scheduler) returnToTokensLocked(f *flow) {
 func (f *flow) addLocked(d *detachedTurn) {
 	d.flow, d.index = f, len(f.turns)
 	f.turns = append(f.turns, d)
+	if !d.taken {
+		f.fresh = append(f.fresh, d)
+	}
 	f.count.Add(1)
 	f.started++
 	d.runner.detached.Store(d)
@@ -200,10 +235,10 @@ func (f *flow) addLocked(d *detachedTurn) {
 
 // begin is called by a runner that has been given a detached turn, before it runs the turn.
 func (s *Scheduler) begin(d *detachedTurn) {
-	if d.starting.Swap(false) {
+	if d.starting.Load() {
 		s.mu.Lock()
-		d.flow.starting--
-		s.dispatchLocked(d.flow)
+		s.dispatchLocked(d.flow) // the turns that began before this one may have blocked
+		d.starting.Store(false)
 	}
 	d.began = s.refresh()
 }
@@ -222,6 +257,7 @@ func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
 func (s *Scheduler) finishLocked(r *runner) *flow {
 	r.holding = false
 	d := r.detached.Swap(nil)
+	d.finished = true
 	f := d.flow
 	last := len(f.turns) - 1
 	f.turns[d.index] = f.turns[last]

@@ -83,6 +83,40 @@ func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 	}
 }
 
+// A flow has earned a high limit while its turns waited. Then they all compute, before the monitor lowers it.
+func TestFreshTurnsAreBounded(t *testing.T) {
+	needStates(t)
+	const tokens = 2
+	s := newSched(t, tokens)
+	slow := &Task{}
+	makeSlow(s, slow)
+	f := s.slowFlow(slow)
+	var stop atomic.Bool
+	var computing atomic.Int32
+	var all sync.WaitGroup
+	all.Add(500)
+	for range 500 {
+		s.mu.Lock()
+		f.limit = 1000
+		s.mu.Unlock()
+		starters["task"](s, Key(slow.flow>>1), func() {
+			defer all.Done()
+			computing.Add(1)
+			for !stop.Load() {
+				continue
+			}
+		})
+	}
+	for computing.Load() < freshPerToken*tokens {
+		runtime.Gosched()
+	}
+	if n := s.detachedTurns(); n > 3*freshPerToken*tokens {
+		t.Errorf("%d turns have started", n)
+	}
+	stop.Store(true)
+	all.Wait()
+}
+
 // A turn that waits for the garbage collector is not blocked.
 func TestAllocatingTurnsAreBounded(t *testing.T) {
 	needStates(t)

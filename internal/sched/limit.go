@@ -40,13 +40,12 @@ const (
 	// The limit falls slowly, because turns wake in bunches, and each cut leaves the CPUs idle one wait later.
 	shrinkTime = 500 * time.Millisecond
 
-	costMemory  = 1024 // turns over which the cost is averaged
-	surgeFactor = 4    // computing turns for each CPU that prove the cost to be out of date
+	costMemory = 1024 // turns over which the cost is averaged
 
 	// A turn that has computed for firstOverdue no longer counts, so that a handler that never returns cannot stop its
-	// flow. The time is multiplied by four for each further set of overdue turns.
+	// flow. For each further set of overdue turns, the time doubles if most turns are cheap, and otherwise quadruples.
 	firstOverdue = 100 * time.Millisecond
-	maxOverdue   = 10 // sets after which the time stops growing: at 29 hours
+	maxOverdue   = 16 // sets after which the time stops growing
 
 	// A turn that is older than residentAge is usually a loop around I/O, such as the reader of a connection. Its
 	// wake-ups do not count, because a lower limit would not reduce them.
@@ -105,7 +104,11 @@ type observation struct {
 }
 
 // observe counts the turns of a flow, and updates their histories.
-func observe(turns []sample, elapsed time.Duration, cpus int) observation {
+func (l limiter) observe(turns []sample, elapsed time.Duration, cpus int) observation {
+	doublings := 2
+	if l.cost() < longTurn {
+		doublings = 1
+	}
 	o := observation{Elapsed: elapsed, CPUs: cpus}
 	for _, turn := range turns {
 		if turn.history.overdue {
@@ -120,7 +123,7 @@ func observe(turns []sample, elapsed time.Duration, cpus int) observation {
 		case turn.state == goid.Contended && turn.history.cpu == 0: // or else it probably waits for the collector
 			o.Blocked++
 		default:
-			o.addActive(turn)
+			o.addActive(turn, doublings)
 		}
 	}
 	return o
@@ -147,7 +150,7 @@ func (o *observation) noteBlocked(h *history) {
 	}
 }
 
-func (o *observation) addActive(turn sample) {
+func (o *observation) addActive(turn sample, doublings int) {
 	h := turn.history
 	computing := turn.state != goid.Runnable
 	if computing && h.cpu < maxCost {
@@ -167,7 +170,7 @@ func (o *observation) addActive(turn sample) {
 	sets := min(o.Overdue/o.CPUs, maxOverdue)
 	switch {
 	case h.overdue:
-	case computing && h.active >= firstOverdue<<(2*sets):
+	case computing && h.active >= firstOverdue<<(doublings*sets):
 		h.overdue = true
 		o.Overdue++
 	case computing:
@@ -192,7 +195,8 @@ func (o observation) waiters() int {
 // limiter is the state of the decision for one flow.
 type limiter struct {
 	limit   float64       // turns that may be in progress; the fraction accumulates slow changes
-	assumed time.Duration // the least cost
+	assumed time.Duration // the cost of a new flow
+	settled time.Duration // the measured cost when a turn last finished: turns that are still blocked must not lower it
 	last    observation
 
 	// Of the latest turns, at most costMemory: their number, how many of them have blocked, and their CPU time.
@@ -209,9 +213,10 @@ func newLimiter(cpus int, computed bool) limiter {
 
 // cost estimates the CPU time of a turn.
 func (l limiter) cost() time.Duration {
-	measured := time.Duration(l.cpu / max(l.turns, 1))
-	return min(max(measured, l.assumed, minCost), maxCost)
+	return min(max(l.measured(), l.settled, l.assumed, minCost), maxCost)
 }
+
+func (l limiter) measured() time.Duration { return time.Duration(l.cpu / max(l.turns, 1)) }
 
 // learn returns the state with the estimates updated.
 func (l limiter) learn(o observation) limiter {
@@ -224,6 +229,9 @@ func (l limiter) learn(o observation) limiter {
 		l.turns *= kept
 		l.blocking *= kept
 		l.cpu *= kept
+	}
+	if o.Finished > 0 {
+		l.settled = l.measured()
 	}
 	l.assumed = l.assumed * assumedTurns / time.Duration(assumedTurns+o.Finished)
 	if o.Blocked > 0 {
@@ -260,10 +268,7 @@ func (l limiter) next(o observation) limiter {
 func (l limiter) allowance(o observation) (usual, most int) {
 	usual = o.CPUs * int(backlog/l.cost())
 	most = backlogPeak * usual
-	switch {
-	case o.Computing >= surgeFactor*(o.CPUs+1) && l.cost() < longTurn:
-		most = 0
-	case l.blocking < l.turns/8:
+	if l.blocking < l.turns/8 {
 		// A backlog keeps the CPUs busy while other turns are blocked. Turns that only compute need none.
 		most = min(most, o.CPUs+o.Blocked)
 	}

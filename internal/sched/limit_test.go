@@ -38,7 +38,7 @@ func TestObserve(t *testing.T) {
 		var h history
 		var got observation
 		for _, state := range c.states {
-			got = observe([]sample{{state, name != "waits for a CPU", &h}}, 10*ms, 2)
+			got = limiter{}.observe([]sample{{state, name != "waits for a CPU", &h}}, 10*ms, 2)
 		}
 		c.want.Elapsed, c.want.CPUs = 10*ms, 2
 		if got != c.want {
@@ -69,12 +69,33 @@ func TestLimit(t *testing.T) {
 		"overdue turns do not count":         {costing(maxCost, 50), observation{Overdue: 2}, 4},
 		"a small backlog shrinks slowly":     {blocking(ms, 200), observation{Blocked: 100, Runnable: 100}, 199},
 		"a large one cuts the limit":         {blocking(2*ms, 500), observation{Blocked: 50, Runnable: 400}, 210},
-		"cheap turns have become expensive":  {blocking(0, 5000), observation{Computing: 12}, 2},
 		"threads are running out":            {blocking(0, 9000), observation{Blocked: 4090, Threads: 4090}, 4096},
 	} {
 		c.seen.Elapsed, c.seen.CPUs = ms, 2
 		if got := int(c.from.next(c.seen).limit); got != c.want {
 			t.Errorf("%s: the limit is %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+// Expensive turns that all wait for a lock do not look cheaper for it.
+func TestBlockedTurnsDoNotLowerTheCost(t *testing.T) {
+	l := limiter{}.next(observation{Elapsed: ms, CPUs: 2, Started: 10, Finished: 10, CPU: 100 * ms})
+	l = l.next(observation{Elapsed: ms, CPUs: 2, Started: 500, Blocked: 500})
+	if l.cost() != 10*ms {
+		t.Errorf("the cost is %v", l.cost())
+	}
+}
+
+// Ten inputs that never return stop a cheap flow for seconds, and an expensive one grows more slowly.
+func TestOverdueBackoff(t *testing.T) {
+	for cost, want := range map[time.Duration]int{minCost: 12, maxCost: 6} {
+		turns := make([]sample, 100)
+		for i := range turns {
+			turns[i] = sample{goid.Preempted, true, &history{active: 4 * time.Second}}
+		}
+		if got := (limiter{settled: cost}).observe(turns, ms, 2).Overdue; got != want {
+			t.Errorf("cost %v: %d turns are overdue after four seconds, want %d", cost, got, want)
 		}
 	}
 }

@@ -203,7 +203,7 @@ func (m *model) observe() {
 		}
 		f.turns = live
 		if !f.foreign {
-			o := observe(samples, elapsed, m.shares.of(f.limiter))
+			o := f.limiter.observe(samples, elapsed, m.shares.of(f.limiter))
 			o.Started, o.Finished = f.started, f.finished
 			f.limiter = m.shares.decide(f.limiter, o)
 			f.limit = m.policy(int(f.limiter.limit), m.shares.cpus)

@@ -11,8 +11,8 @@ import (
 
 const (
 	// observePerTurn, times the turns of a flow, is the least time between two of its observations. It keeps the
-	// monitor's CPU use near 1 % however many turns are blocked.
-	observePerTurn = 2 * time.Microsecond
+	// monitor's CPU use at a few percent however many turns are blocked.
+	observePerTurn = 8 * time.Microsecond
 
 	// computedAfter is the CPU time from which the next turn of a task belongs to the flow with computedBit.
 	computedAfter = 5 * time.Millisecond
@@ -26,36 +26,51 @@ type flowWatcher struct {
 	shares shares
 
 	// Reused buffers.
-	due     []*flow
+	inUse   []flowSize
 	turns   []*detachedTurn
 	samples []sample
 }
 
-// watch updates the limits of the flows. It reports whether any needs another observation soon.
+type flowSize struct {
+	flow  *flow
+	turns int
+}
+
+// watch updates the limits of the flows, and starts the turns that they allow. It reports whether any flow needs
+// another observation soon.
 func (w *flowWatcher) watch(now int64) (busy bool) {
 	s := w.s
 	s.changed.Store(false)
-	w.due = w.due[:0]
+	w.inUse = w.inUse[:0]
 	s.mu.Lock()
 	for _, f := range s.flows {
 		last := &f.limiter.last
 		active := f.queue.n+f.started+f.finished+last.Runnable+last.Computing+last.Overdue > 0
 		busy = busy || active
-		switch {
-		case !active && len(f.turns) == 0:
+		if active || len(f.turns) > 0 {
+			w.inUse = append(w.inUse, flowSize{f, len(f.turns)})
+		} else {
 			f.observedAt = now
-		case time.Duration(now-f.observedAt) >= observePerTurn*time.Duration(len(f.turns)):
-			w.due = append(w.due, f)
+			clear(f.fresh)
+			f.fresh = f.fresh[:0]
 		}
 	}
 	s.mu.Unlock()
-	for _, f := range w.due {
-		w.update(f, now)
+	for _, f := range w.inUse {
+		if time.Duration(now-f.flow.observedAt) >= observePerTurn*time.Duration(f.turns) {
+			w.update(f.flow, now)
+		}
+		s.mu.Lock()
+		if s.mayStartLocked(f.flow) {
+			s.dispatchLocked(f.flow)
+		} else {
+			s.mu.Unlock()
+		}
 	}
 	return busy
 }
 
-// update observes one flow, sets its limit, and starts the turns that the limit allows.
+// update observes one flow, and sets its limit.
 func (w *flowWatcher) update(f *flow, now int64) {
 	s := w.s
 	s.mu.Lock()
@@ -66,12 +81,15 @@ func (w *flowWatcher) update(f *flow, now int64) {
 
 	elapsed := time.Duration(now - max(f.observedAt, w.awakeSince))
 	f.observedAt = now
-	o := observe(w.sample(), elapsed, w.shares.of(f.limiter))
+	o := f.limiter.observe(w.sample(), elapsed, w.shares.of(f.limiter))
 	o.Started, o.Finished = started, finished
 	f.limiter = w.shares.decide(f.limiter, o)
 	for _, d := range w.turns {
 		if d.history.cpu >= computedAfter {
 			d.computed.Store(true)
+		}
+		if d.history.overdue {
+			d.overdue.Store(true)
 		}
 	}
 	clear(w.turns)
@@ -85,11 +103,7 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	if s.record != nil {
 		s.record(f, f.limiter.last)
 	}
-	if !f.hasCapacityLocked() {
-		s.mu.Unlock()
-		return
-	}
-	s.dispatchLocked(f)
+	s.mu.Unlock()
 }
 
 // sample reads the states of w.turns.
@@ -97,12 +111,7 @@ func (w *flowWatcher) sample() []sample {
 	w.samples = w.samples[:0]
 	known := true
 	for _, d := range w.turns {
-		state := goid.Runnable // until its runner gets a CPU
-		_, g := d.runner.current()
-		begun := g != 0 && !d.starting.Load()
-		if begun {
-			state = goid.StateOf(g)
-		}
+		state, begun := d.state()
 		known = known && state != goid.Unknown
 		w.samples = append(w.samples, sample{state, begun, &d.history})
 	}

@@ -308,7 +308,7 @@ func (w *worker) nextDetached() bool {
 	if w.task == nil {
 		s.mu.Lock()
 		f := s.finishLocked(&w.runner)
-		if !f.hasCapacityLocked() || f.queue.head.plain || f.score.Load() == 0 {
+		if !s.mayStartLocked(f) || f.queue.head.plain || f.score.Load() == 0 {
 			s.live++
 			s.dispatchLocked(f)
 			return false
