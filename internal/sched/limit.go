@@ -43,9 +43,10 @@ const (
 	costMemory = 1024 // turns over which the cost is averaged
 
 	// A turn that has computed for firstOverdue no longer counts, so that a handler that never returns cannot stop its
-	// flow. For each further set of overdue turns, the time doubles if most turns are cheap, and otherwise quadruples.
+	// flow. For each further set of overdue turns, the time doubles if most turns are cheap. Otherwise another turn is
+	// unlikely to help, and the time is multiplied by eight.
 	firstOverdue = 100 * time.Millisecond
-	maxOverdue   = 16 // sets after which the time stops growing
+	maxOverdue   = 10 // sets after which the time stops growing
 
 	// A turn that is older than residentAge is usually a loop around I/O, such as the reader of a connection. Its
 	// wake-ups do not count, because a lower limit would not reduce them.
@@ -105,7 +106,7 @@ type observation struct {
 
 // observe counts the turns of a flow, and updates their histories.
 func (l limiter) observe(turns []sample, elapsed time.Duration, cpus int) observation {
-	doublings := 2
+	doublings := 3
 	if l.cost() < longTurn {
 		doublings = 1
 	}

@@ -89,7 +89,7 @@ func TestBlockedTurnsDoNotLowerTheCost(t *testing.T) {
 
 // Ten inputs that never return stop a cheap flow for seconds, and an expensive one grows more slowly.
 func TestOverdueBackoff(t *testing.T) {
-	for cost, want := range map[time.Duration]int{minCost: 12, maxCost: 6} {
+	for cost, want := range map[time.Duration]int{minCost: 12, maxCost: 4} {
 		turns := make([]sample, 100)
 		for i := range turns {
 			turns[i] = sample{goid.Preempted, true, &history{active: 4 * time.Second}}
