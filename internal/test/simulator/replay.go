@@ -45,10 +45,12 @@ const (
 // sourceEdit replaces a text that occurs once in a file. In new, $0 stands for that text.
 type sourceEdit struct{ file, old, new string }
 
-// moduleEdits remove the two uses of addresses as numbers that affect Banyan's behavior.
+// moduleEdits remove what depends on the run and affects Banyan's behavior: two uses of addresses as numbers, and
+// the mark that a preemption leaves on a goroutine.
 var moduleEdits = []sourceEdit{
 	{"call_pool.go", "func stripe() int {", "$0 return 0"},
 	{"dist/slow.go", "uint32(goid.ID()>>4)", "goid.Number()<<1"},
+	{"internal/goid/state_asm.go", "peek(id+stackGuardOffset) == stackPreempt", "false"},
 	{"internal/goid/locked.go", "const Tested = true", `$0
 		func Number() (n uint32) {
 			var header [32]byte
