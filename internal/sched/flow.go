@@ -24,8 +24,8 @@ type flowID uint16
 
 const computedBit flowID = 1
 
-// A flow is slow while its score is positive. Turns that last add their duration to it, and short turns subtract theirs.
-// So a flow is slow if it spends most of its time in turns that last, and a single stall of the machine is soon
+// A flow is slow while its score is positive. Turns that last add their duration to it, and short turns subtract
+// theirs. So a flow is slow if it spends most of its time in turns that last, and a single stall of the machine is soon
 // forgotten.
 const (
 	maxScore  = 50 * time.Millisecond
@@ -33,9 +33,9 @@ const (
 	seenScore = 2 * tick              // added for a turn that the monitor has seen blocked, or has detached
 )
 
-// freshPerToken bounds the fresh turns of a flow: those that have been started, and have not been seen to block. A limit
-// is high if the turns have been cheap. If they suddenly compute, the monitor would wait behind them in Go's run queue
-// before it could lower the limit. So the goroutine that starts a turn checks this bound itself.
+// freshPerToken bounds the fresh turns of a flow: those that have been started, and have not been seen to block.
+// A limit is high if the turns have been cheap. If they suddenly compute, the monitor would wait behind them in Go's
+// run queue before it could lower the limit. So the goroutine that starts a turn checks this bound itself.
 const freshPerToken = 8
 
 // flow is the tasks of one flowID. It is created when one of their turns lasts. Scheduler.mu guards its fields, except
@@ -102,8 +102,8 @@ func (s *Scheduler) startsDetached(t *Task, f *flow) bool {
 	if f.score.Load() == 0 {
 		return false
 	}
-	// On a token, a producer alternates with its consumer. Detached, it runs in parallel, contends for the mailbox, never
-	// fills it, and so stays detached. The exception ends before it could break the limit.
+	// On a token, a producer alternates with its consumer. Detached, it runs in parallel, contends for the mailbox,
+	// never fills it, and so stays detached. The exception ends before it could break the limit.
 	return t.parked == nil || !t.parked.Throttled || int(f.count.Load()) >= len(s.tokens)
 }
 

@@ -163,7 +163,7 @@ func (o *observation) addActive(turn sample, doublings int) {
 		h.cpu += used
 		o.CPU += used
 	}
-	// On a busy node, a short wait is over before the monitor runs. A turn that has computed may look woken too, because
+	// On a busy node, a short wait is over before the monitor runs. A turn that has computed may look woken too, as
 	// the garbage collector removes the mark of a preemption.
 	if !computing && turn.begun && h.cpu == 0 {
 		o.noteBlocked(h)
@@ -187,8 +187,8 @@ func (o *observation) addActive(turn sample, doublings int) {
 	h.active += o.Elapsed
 }
 
-// waiters returns by how many the turns that have just blocked outnumber those that need a CPU. Turns that contend for a
-// lock block too, but detaching them only adds to the contention.
+// waiters returns by how many the turns that have just blocked outnumber those that need a CPU. Turns that contend for
+// a lock block too, but detaching them only adds to the contention.
 func (o observation) waiters() int {
 	return max(min(o.NewlyBlocked, o.Blocked)-o.Runnable-o.Computing, 0)
 }
