@@ -22,11 +22,9 @@ const (
 
 // A pacedLoad sends requests until it is stopped. Unlike load.runFor, it can change its rate without a pause.
 type pacedLoad struct {
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-
-	mu        sync.Mutex
-	latencies []time.Duration // of the successful requests
+	cancel    context.CancelFunc
+	running   sync.WaitGroup
+	latencies latencyLog
 }
 
 func startPacedLoad(ctx context.Context, l *load, cfg mixedConfig, request func(*client) error) *pacedLoad {
@@ -42,31 +40,13 @@ func startPacedLoad(ctx context.Context, l *load, cfg mixedConfig, request func(
 	for _, c := range l.clients {
 		p.running.Go(func() {
 			for <-permits; ctx.Err() == nil; <-permits {
-				start := time.Now()
-				if err := request(c); err != nil {
+				if err := p.latencies.time(c, request); err != nil {
 					l.failures.add(err)
-					continue
 				}
-				p.record(time.Since(start))
 			}
 		})
 	}
 	return p
-}
-
-func (p *pacedLoad) record(latency time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.latencies = append(p.latencies, latency)
-}
-
-// takeLatencies returns the latencies of the requests that have succeeded since the previous call.
-func (p *pacedLoad) takeLatencies() []time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	taken := p.latencies
-	p.latencies = nil
-	return taken
 }
 
 // stop waits for the last replies.
