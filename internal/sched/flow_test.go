@@ -347,3 +347,36 @@ func TestCloseRunsTasksOfFlows(t *testing.T) {
 		close(hold)
 	})
 }
+
+// One stall makes a cheap flow look expensive. If each of its turns then went to the back of Go's run queue, a busy
+// node would run only a few of them a second.
+func TestCheapTurnsOfExpensiveFlowDoNotYield(t *testing.T) {
+	needStates(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const turns = 200
+	s := newSched(t, 1)
+	slow := &Task{}
+	makeSlow(s, slow)
+	f := s.slowFlow(slow)
+	var done atomic.Int32
+	queued := make(chan struct{})
+	for range turns {
+		starters["task"](s, Key(slow.flow>>1), func() {
+			<-queued
+			s.mu.Lock()
+			f.expensive = true
+			f.score.Store(int64(maxScore))
+			s.mu.Unlock()
+			done.Add(1)
+		})
+	}
+	close(queued)
+	passes := 0
+	for done.Load() < turns {
+		runtime.Gosched()
+		passes++
+	}
+	if passes > turns/4 {
+		t.Errorf("%d turns took %d passes through the run queue", turns, passes)
+	}
+}

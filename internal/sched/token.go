@@ -19,7 +19,7 @@ type token struct {
 	qlen  atomic.Int32 // queue.n, for a look without the lock; written under mu
 
 	// holder is the worker or Plain that runs on it. While the token is idle it is nil, or the lender, whose tok is nil.
-	// Whoever moves the token CASes holder.tok from the token to nil first: so exactly one takes it.
+	// A goroutine that moves the token first swaps holder.tok from the token to nil, so exactly one takes it.
 	holder atomic.Pointer[runner]
 	worker atomic.Bool           // the holder is a worker, not a Plain; written with holder
 	guest  atomic.Pointer[Guest] // the worker is a guest's, or nil; likewise

@@ -307,6 +307,7 @@ func (w *worker) nextDetached() bool {
 	w.g = 0
 	if w.task == nil {
 		s.mu.Lock()
+		began := w.detached.Load().began
 		f := s.finishLocked(&w.runner)
 		if !s.mayStartLocked(f) || f.queue.head.plain || f.score.Load() == 0 {
 			s.live++
@@ -314,9 +315,9 @@ func (w *worker) nextDetached() bool {
 			return false
 		}
 		w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
-		expensive := f.expensive
+		computed := f.expensive && s.Now()-began > longTurn // one stall can make a cheap flow look expensive
 		s.dispatchLocked(f)
-		if expensive { // the last turn may have woken goroutines, such as the writer of a connection
+		if computed { // the last turn may have woken goroutines, such as the writer of a connection
 			runtime.Gosched()
 		}
 	}
