@@ -97,7 +97,7 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor, shards int) (*l
 		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
 			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
 		}
-		if friend.Of[supervisor.Spec]().HasBackoff(d.spec) {
+		if _, has := friend.Of[supervisor.Spec]().BackoffOf(d.spec); has {
 			return nil, fmt.Errorf("child %q: a place.Tree cannot delay restarts: put a child with supervisor.Backoff "+
 				"under a supervisor.New, and place that", d.spec.ID)
 		}

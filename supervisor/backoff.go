@@ -4,11 +4,11 @@ package supervisor
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/restart"
 )
 
 // Backoff delays the restarts of a child, for one that fails while a dependency is down. The delay begins at first, and
@@ -18,17 +18,7 @@ import (
 // These restarts do not count toward the supervisor's intensity, so the child is retried without limit. Children that
 // restart with it wait too. The first start is not retried: if it fails, so does the start of the supervisor.
 func Backoff(first, longest time.Duration) ChildOption {
-	return childOption(func(c *config) { c.spec.backoff = &backoff{first, longest} })
-}
-
-type backoff struct{ first, longest time.Duration }
-
-// next returns the delay that follows last, which is 0 before the first restart.
-func (b backoff) next(last, uptime time.Duration) time.Duration {
-	if uptime >= b.longest {
-		return b.first
-	}
-	return min(max(2*last, b.first), b.longest, forever)
+	return childOption(func(c *config) { c.spec.backoff = &restart.Backoff{First: first, Longest: longest} })
 }
 
 // restartLater starts c and the others in group after the backoff of c. e is nil after a failed start.
@@ -37,10 +27,10 @@ func (s *Server) restartLater(self *banyan.Self, c *child, group []*child, e *en
 	if e != nil {
 		uptime = s.now() - c.startedAt
 	}
-	c.delay = c.spec.backoff.next(c.delay, uptime)
+	c.delay = c.spec.backoff.Next(c.delay, uptime)
 	c.group = slices.Clone(group)
 	s.core.StartFailed(c)
-	s.retryAfter(self, c, c.delay+rand.N(c.delay/5+1), true)
+	s.retryAfter(self, c, restart.Jitter(c.delay), true)
 	s.logRestart(e, fmt.Sprintf("restarted in %v", c.delay))
 }
 

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/restart"
 )
 
 // internals is what the other packages of this module may use: see package friend. Spec grants it.
@@ -17,5 +18,10 @@ type grant = friend.Grant[internals]
 // StateOf returns the type of the state of a worker, and nil for any other child.
 func (internals) StateOf(s Spec) reflect.Type { return s.state }
 
-// HasBackoff reports whether a child has that option.
-func (internals) HasBackoff(s Spec) bool { return s.backoff != nil }
+// BackoffOf returns the option Backoff of a child, if it has that.
+func (internals) BackoffOf(s Spec) (restart.Backoff, bool) {
+	if s.backoff == nil {
+		return restart.Backoff{}, false
+	}
+	return *s.backoff, true
+}

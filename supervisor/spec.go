@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/restart"
 )
 
 // Restart says when a child is restarted. It is a ChildOption.
@@ -108,7 +109,7 @@ type Spec struct {
 	// NodeLoss says what follows when the child's node is lost, if that is another one.
 	NodeLoss NodeLoss
 
-	backoff *backoff // nil: it restarts at once
+	backoff *restart.Backoff // nil: it restarts at once
 
 	around func(before func(*banyan.Self) error, after func(any) error) StartFunc //lint:any the server's state
 	state  reflect.Type                                                           // of a Worker
@@ -150,9 +151,8 @@ func (s Spec) validate(dynamic bool) error {
 		return fmt.Errorf("child %q has no Start function", s.ID)
 	case s.NodeLoss > LossIgnored:
 		return fmt.Errorf("child %q: NodeLoss %d: use LossRestarts, LossEscalates or LossIgnored", s.ID, s.NodeLoss)
-	case s.backoff != nil && (s.backoff.first <= 0 || s.backoff.longest < s.backoff.first):
-		return fmt.Errorf("child %q: invalid Backoff(%v, %v): use a positive delay, and a limit that is not shorter",
-			s.ID, s.backoff.first, s.backoff.longest)
+	case s.backoff != nil && s.backoff.Validate() != nil:
+		return fmt.Errorf("child %q: %w", s.ID, s.backoff.Validate())
 	case s.Shutdown < 0 && s.Shutdown != Kill:
 		return fmt.Errorf("child %q has a negative shutdown time %s: use a duration, Kill or Infinity", s.ID, s.Shutdown)
 	}
