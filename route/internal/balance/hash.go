@@ -3,28 +3,14 @@
 package balance
 
 import (
-	"hash/fnv"
-	"io"
 	"math"
 	"time"
+
+	hashing "github.com/banyan-go/banyan/internal/rendezvous"
 )
 
-// Hash is a hash that is the same on all nodes and in all versions: FNV-1a, and a last step that makes each bit of the
-// input move half the bits, which FNV does not and rendezvous hashing needs.
-func Hash(s string) uint64 {
-	h := fnv.New64a()
-	_, _ = io.WriteString(h, s) // it does not fail
-	return mix(h.Sum64())
-}
-
-// mix is the finalizer of MurmurHash3.
-func mix(x uint64) uint64 {
-	x ^= x >> 33
-	x *= 0xff51afd7ed558ccd
-	x ^= x >> 33
-	x *= 0xc4ceb9fe1a85ec53
-	return x ^ x>>33
-}
+// Hash is the same on all nodes and in all versions.
+func Hash(s string) uint64 { return hashing.Hash(s) }
 
 // rendezvous chooses for a key the target with the highest score that has room: no more than Bound times its share of the
 // messages that are out. Keys of a target that leaves go to others, all other keys stay. One that is new takes its keys over little
@@ -54,7 +40,7 @@ func (g *Group[K]) score(now time.Duration, t *Target[K], key uint64) float64 {
 	if g.opts.SlowFor > 0 {
 		w *= g.grown(now, t)
 	}
-	return score(key, t.Hash, w)
+	return hashing.Score(key, t.Hash, w)
 }
 
 // bound is how many messages a target of weight 1 may have out.
@@ -71,10 +57,4 @@ func (g *Group[K]) bound(in []*Target[K]) bound[K] {
 
 func (b bound[K]) room(t *Target[K]) bool {
 	return float64(t.out+1) <= math.Ceil(float64(b)*t.weight())
-}
-
-// score makes the chance to be the highest proportional to the weight.
-func score(key, target uint64, weight float64) float64 {
-	u := (float64(mix(key^target)>>11) + 0.5) / (1 << 53)
-	return -weight / math.Log(u)
 }
