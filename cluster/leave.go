@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -69,7 +70,7 @@ func (c *Cluster) quiesce(ctx context.Context) (service context.Context, _ error
 		}
 	})
 	c.mu.Lock()
-	hooks := slices.Clone(c.hooks)
+	hooks := append(clusterhook.DrainHooks(c.node), c.hooks...)
 	c.mu.Unlock()
 	errs := []error{pause(ctx, heardTime)}
 	for i := len(hooks) - 1; i >= 0; i-- {

@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package clusterhook gives package service what package cluster does not export.
+// Package clusterhook gives other packages what package cluster does not export.
 package clusterhook
