@@ -60,6 +60,7 @@ type DB struct {
 
 	losses listeners[Lost]
 	marks  marks
+	feeds  feeds
 
 	conflicts       atomic.Uint64
 	updateConflicts atomic.Uint64 // those that DB.Update has returned

@@ -27,6 +27,8 @@ type copies struct {
 
 	replacements atomic.Uint64 // of groups, begun and ended: odd while one goes on, and rows are missing
 	markWrites   atomic.Uint64
+
+	tokens tokens // of the tables that have subscribers
 }
 
 // marksVersion is never 0, and changes whenever a table may have been dropped.
@@ -147,7 +149,8 @@ func (c *copies) of(key []byte) *tableCopy {
 }
 
 // Applied implements state.Watcher.
-func (c *copies) Applied(_ uint64, b *pebble.Batch) {
+func (c *copies) Applied(group uint64, b *pebble.Batch) {
+	c.tokens.applied(group, b)
 	if !c.some.Load() {
 		return
 	}
@@ -183,6 +186,7 @@ func (c *copies) Applied(_ uint64, b *pebble.Batch) {
 
 // Replaced implements state.Watcher.
 func (c *copies) Replaced(group uint64) {
+	defer c.tokens.invalidate(func(id tokenID) bool { return id.Group == group })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.replacements.Add(1)
@@ -204,6 +208,7 @@ func (c *copies) replace(view pebble.Reader, group uint64) (err error) {
 
 // adopt goes on with another store, in which the groups may be where they were some time ago.
 func (c *copies) adopt(s *state.Store) (err error) {
+	defer c.tokens.invalidate(func(tokenID) bool { return true })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.replacements.Add(1)

@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+// A subscription has three parts:
+//
+//  1. The leader of a group has a token for each watched table, which a write invalidates (table_tokens.go).
+//  2. The subscriber's node has one feed for each watched table. It asks the leader of each group for the token, and
+//     reports a change whenever it gets another one (table_feed.go).
+//  3. A goroutine of the subscriber sends it the notices, as fast as it takes them (this file).
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Changed is the message that [Table.Subscribe] sends.
+type Changed struct {
+	// Table is the name of the table.
+	Table string
+}
+
+// Subscribe sends the process a [Changed] once at the start, and after each committed change of the table by any node,
+// including its removal. A View that begins after the notice was received sees the change; Dirty may not.
+//
+// Notices are merged: the next one is held back while the process has not got to the previous one. A notice may also
+// come without a change, as after a failover. Changes that are made while this node has no quorum are reported when it
+// has one again. On PostgreSQL, and while a node of an older release leads a part of the table, a notice comes every
+// second, whether or not anything has changed.
+//
+// The subscription lasts until stop is called, the process exits, or the database is closed. A notice that is already
+// in the mailbox stays there.
+func (t *Table[K, V]) Subscribe(self *banyan.Self) (stop func()) { return t.core.subscribe(self) }
+
+func (t *untypedTable) subscribe(self *banyan.Self) (stop func()) {
+	s := &subscription{table: t, node: self.Node(), pid: self.PID()}
+	stopped, cancel := context.WithCancel(context.Background())
+	self.Go(func(life context.Context) error {
+		ctx, end := context.WithCancel(s.node.Context(stopped))
+		defer end()
+		defer context.AfterFunc(life, end)()
+		s.run(ctx)
+		return nil
+	})
+	return func() {
+		cancel()
+		s.sending.Lock() // waits for a send that is under way
+		defer s.sending.Unlock()
+	}
+}
+
+type subscription struct {
+	table   *untypedTable
+	node    *banyan.Node
+	pid     banyan.PID
+	sending sync.Mutex
+}
+
+const (
+	// firstNoticeWait is how long the first notice waits for all groups to answer. Each later answer adds a notice.
+	firstNoticeWait = time.Second
+	// maxMailboxPoll is the longest time between two checks of a slow subscriber.
+	maxMailboxPoll = 100 * time.Millisecond
+	// maxMailboxScan is how many queued messages such a check reads.
+	maxMailboxScan = 1000
+)
+
+func (s *subscription) run(ctx context.Context) {
+	f, release := s.table.db.feeds.acquire(s.table)
+	defer release()
+	first, cancel := context.WithTimeout(ctx, firstNoticeWait)
+	_ = f.ready.Wait(first) // the notice is sent in any case
+	cancel()
+	var last notice
+	for s.pace(ctx, func() bool { return s.taken(last) }) {
+		changed := f.changes.wait()
+		sent := func() (ok bool) {
+			last, ok = s.send(ctx)
+			return ok
+		}
+		if !s.pace(ctx, sent) || changed.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+// pace calls done with exponential backoff until it returns true. It returns false if the subscription is over.
+func (s *subscription) pace(ctx context.Context, done func() bool) bool {
+	for wait := time.Millisecond; !done(); wait = min(2*wait, maxMailboxPoll) {
+		if s.table.db.rest(ctx, wait) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// notice is the position of a message in a mailbox, in messages that the process has received.
+type notice struct {
+	sent int64 // up to this count, it has not been received
+	due  int64 // at this count it has, unless the process receives selectively
+}
+
+// send fails if the mailbox is full, or ctx is done.
+func (s *subscription) send(ctx context.Context) (n notice, ok bool) {
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	before, _ := s.node.Info(s.pid)
+	if ctx.Err() != nil || banyan.Send(ctx, s.pid, Changed{s.table.name}) != nil {
+		return n, false
+	}
+	after, _ := s.node.Info(s.pid)
+	return notice{sent: received(before), due: int64(after.In)}, true
+}
+
+// received counts the messages that have left a mailbox. Turns would include those that Receive has put aside.
+func received(p banyan.ProcessInfo) int64 { return int64(p.In) - int64(p.Queue) }
+
+var changedType = reflect.TypeFor[Changed]().String()
+
+// taken reports whether the process has got to a notice. It errs only towards true, so no notice is held back for ever.
+func (s *subscription) taken(n notice) bool {
+	p, _ := s.node.Info(s.pid)
+	if p.Queue == 0 || received(p) >= n.due {
+		return true
+	}
+	if p.Kind != "process" || received(p) == n.sent {
+		return false
+	}
+	// A plain process may never take the messages that were ahead of the notice.
+	queued := s.node.Mailbox(s.pid, maxMailboxScan)
+	isNotice := func(m banyan.Queued) bool { return m.Type == changedType }
+	return len(queued) < maxMailboxScan && !slices.ContainsFunc(queued, isNotice)
+}
