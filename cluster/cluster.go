@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/repeated"
 )
 
@@ -126,6 +127,7 @@ func Start(ctx context.Context, node *banyan.Node, cfg Config) (*Cluster, error)
 		return nil, fmt.Errorf("cluster: start %s: %w", node.Name(), err)
 	}
 	node.AtStopUntil(c.done, atStop) // and then before what was registered meanwhile
+	nodelocal.Set(node, c)
 	return c, nil
 }
 

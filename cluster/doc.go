@@ -6,6 +6,7 @@
 //	c, err := cluster.Start(ctx, node, cluster.Config{
 //		Discovery: []cluster.Discovery{discover.Static("host1:7946", "host2:7946", "host3:7946")},
 //	})
+//	nodes := cluster.Nodes(node)         // those that can take work; MonitorNodes follows changes
 //	for m := range c.Members() { ... }   // name, state, reach, zone, load
 //	for e := range c.Events(ctx) { ... } // a snapshot, then every change
 //	err = c.Drain(ctx)                   // finish the work and leave; c.DrainOn does this on a signal

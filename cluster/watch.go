@@ -109,21 +109,22 @@ func (c *Cluster) Monitor(self *banyan.Self) (stop func()) {
 	self.Go(func(context.Context) error {
 		defer cancel()
 		for e := range c.Events(ctx) {
-			for {
-				err := banyan.Send(c.node.Context(ctx), pid, e)
-				if !errors.Is(err, banyan.ErrMailboxFull) && !errors.Is(err, banyan.ErrNodeBusy) {
-					break
-				}
-				select {
-				case <-time.After(50 * time.Millisecond):
-				case <-ctx.Done():
-					return nil
-				}
-			}
+			sendWhenFree(c.node.Context(ctx), pid, e)
 		}
 		return nil
 	})
 	return cancel
+}
+
+// sendWhenFree waits while the mailbox is full, until ctx is done.
+func sendWhenFree[M Event | NodesChanged](ctx context.Context, to banyan.PID, m M) {
+	for {
+		err := banyan.Send(ctx, to, m)
+		full := errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrNodeBusy)
+		if !full || pause(ctx, 50*time.Millisecond) != nil {
+			return
+		}
+	}
 }
 
 // publish gives events to all watchers. With mu held.

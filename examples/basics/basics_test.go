@@ -66,20 +66,20 @@ func TestMessages(t *testing.T) {
 func TestRPC(t *testing.T) {
 	ts := open(t, "2-rpc")
 	a := ts.start("a")
-	ts.expect(a, `serving`)
+	ts.expect(a, `a@127.0.0.1 7 <nil>`)
 	b := ts.start("b")
-	ts.expect(b, `serving`)
+	ts.expect(b, `b@127.0.0.1 7 <nil>`)
 	c := ts.start("c")
-	ts.expect(c, `(?s)3 <nil>.*[ab]@127.0.0.1 7 <nil>.*[ab]@127.0.0.1 7 <nil>`)
+	ts.expect(c, `(?s)3 <nil>(.*[abc]@127.0.0.1 7 <nil>){3}`)
 	ts.stop(c, b, a)
 }
 
 func TestETS(t *testing.T) {
 	ts := open(t, "3-ets")
 	a := ts.start("a")
-	ts.expect(a, `serving`)
+	ts.expect(a, `250 <nil>`)
 	b := ts.start("b")
-	ts.expect(b, `(?s)true <nil>.*250 <nil>`)
+	ts.expect(b, `(?s)(true <nil>.*250 <nil>.*){2}`)
 	ts.stop(b, a)
 }
 

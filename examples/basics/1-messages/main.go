@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/boot"
+	"github.com/banyan-go/banyan/cluster"
 )
 
 type Ping struct {
@@ -29,7 +30,7 @@ func main() {
 	banyan.RegisterType[Ping]("%ping")
 	banyan.RegisterSpawn("divider", newDivider)
 	boot.Main(func(self *banyan.Self) error {
-		for _, node := range append(self.Node().Nodes(), self.Node().Name()) {
+		for _, node := range cluster.Nodes(self.Node()) {
 			divider, err := banyan.SpawnAt[*Divider](self, node, "divider")
 			if err != nil {
 				return err

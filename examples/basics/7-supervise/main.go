@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/boot"
+	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -24,7 +25,7 @@ func newWorker(_ context.Context, self *banyan.Self) (*Worker, error) {
 func main() {
 	banyan.RegisterSpawn("worker", newWorker)
 	boot.Main(func(self *banyan.Self) error {
-		nodes := append(self.Node().Nodes(), self.Node().Name()) // the first that is up gets the worker
+		nodes := cluster.Nodes(self.Node()) // the first that is up gets the worker
 		top := supervisor.New("top", supervisor.OneForOne, supervisor.Intensity(10, time.Minute),
 			supervisor.WorkerAt("w", nodes, "worker"))
 		return app.Run(self, self.Node(), top)
