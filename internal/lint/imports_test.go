@@ -54,6 +54,7 @@ var rooms = []room{
 	{"db", []string{"", "etf", "supervisor", "internal/pressure"}, middle},
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure"}, middle},
+	{"roster", []string{"", "cluster", "supervisor", "internal/codec"}, "it is part of the first layer, and needs no database"},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/pace", "internal/pressure", leaves}, middle},
 	{"workflow", []string{"", "place", "internal/codec", "internal/failure", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},

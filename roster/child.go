@@ -1,0 +1,228 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// A node claims a key before it starts it, and starts it when all present peers have acknowledged the claim and none
+// of them holds the key. An ack follows the peer's own claims, so of two nodes that claim a key, at least one sees the
+// other. The node that is not the owner gives way. A running process is stopped only after the owner has claimed its
+// key, so a move takes one round trip.
+
+const (
+	failuresPerStrike = 3                // with each strike, the key goes to a node that has fewer
+	stableAfter       = 10 * time.Second // uptime after which earlier failures no longer count
+	pardonAfter       = 10 * time.Minute // after which a node may try again a key that runs elsewhere
+
+	maxStarting = 1024 // constructors that run at once
+)
+
+type phase uint8
+
+const (
+	idle     phase = iota // only its failures are remembered
+	claimed               // it waits for acks, for other nodes to release it, or for its backoff
+	starting              // its constructor runs
+	running
+	stopping
+)
+
+// child is a key that this node holds, or on which it has failed.
+type child struct {
+	key   string
+	args  []byte // for which it is held, or has failed
+	phase phase
+	since time.Time // when the phase began
+
+	claimedIn round // valid while claimed
+	granted   bool  // it has started under this claim, so a restart needs no settled view
+	queued    bool  // it is in agent.queued
+
+	attempt *attempt // valid from starting to stopping
+	retired bool     // while stopping: it has been asked to exit
+
+	failures  int // in a row
+	failure   string
+	delay     time.Duration // of the last restart
+	notBefore time.Time
+
+	seen      banyan.Child // for the observer
+	timer     *banyan.Timer
+	announced run
+}
+
+// claim is a key whose claim was sent in a round.
+type claim struct {
+	key   string
+	round round
+}
+
+// wake makes the agent reconcile a key.
+type wake struct{ Key string }
+
+func (c *child) run() run {
+	if c == nil {
+		return run{}
+	}
+	r := run{Held: c.phase != idle, Strikes: c.failures / failuresPerStrike}
+	if c.phase == running {
+		r.PID = c.attempt.pid()
+	} else {
+		r.Failure = c.failure
+	}
+	return r
+}
+
+func (c *child) forgetFailures() {
+	c.failures, c.failure = 0, ""
+	c.delay, c.notBefore = 0, time.Time{}
+}
+
+func (a *agent) allRuns() map[string]run {
+	runs := make(map[string]run, len(a.children))
+	for key, c := range a.children {
+		runs[key] = c.run()
+	}
+	return runs
+}
+
+func (a *agent) survey(key string) survey {
+	return surveyOf(key, a.view.self, a.sites, func(node banyan.Atom) run {
+		if node == a.view.self {
+			return a.children[key].run()
+		}
+		return a.peers[node].runs[key]
+	})
+}
+
+func (a *agent) reconcileAll(now time.Time) {
+	confirmed := a.confirmed()
+	for a.settled && len(a.unconfirmed) > 0 && a.unconfirmed[0].round <= confirmed {
+		a.dirty[a.unconfirmed[0].key] = true
+		a.unconfirmed = a.unconfirmed[1:]
+	}
+	for len(a.queued) > 0 && a.starting < maxStarting {
+		c := a.queued[0]
+		a.queued = a.queued[1:]
+		c.queued = false
+		a.reconcile(c.key, confirmed, now)
+	}
+	if len(a.dirty) > 0 {
+		for key := range a.dirty {
+			a.reconcile(key, confirmed, now)
+		}
+		a.dirty = map[string]bool{}
+	}
+}
+
+// reconcile takes a key as far as it can go now, and publishes the result.
+func (a *agent) reconcile(key string, confirmed round, now time.Time) {
+	args := a.keys.Get(key).Data
+	s := a.survey(key)
+	c := a.children[key]
+	if c == nil && args != nil && s.owner == a.view.self && a.settled {
+		c = &child{key: key, args: args, seen: banyan.Child{ID: key}}
+		a.children[key] = c
+	}
+	if c != nil {
+		for a.advance(c, args, s, confirmed, now) {
+			s = a.survey(key)
+		}
+		if r := c.run(); r != c.announced {
+			c.announced = r
+			a.runs[key] = r
+		}
+		if c.phase == idle && c.failures == 0 {
+			c.stopTimer()
+			delete(a.children, key)
+		}
+	}
+	a.dir.publish(key, locationOf(args, s))
+}
+
+// advance takes one step, and reports whether another may follow. args is nil if the key has been removed.
+func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now time.Time) bool {
+	outdated := !bytes.Equal(c.args, args)
+	mine := s.owner == a.view.self
+	switch c.phase {
+	case idle:
+		if outdated || c.failures > 0 && now.Sub(c.since) >= pardonAfter {
+			c.args = args
+			c.forgetFailures()
+			return true
+		}
+		if args != nil && mine && a.settled {
+			c.claimedIn, c.granted = a.round, false
+			a.announce = true
+			a.unconfirmed = append(a.unconfirmed, claim{c.key, a.round})
+			a.enter(c, claimed, now)
+			return true
+		}
+		if c.failures > 0 {
+			a.wakeAt(c, c.since.Add(pardonAfter))
+		}
+	case claimed:
+		if outdated || !mine && s.owner != "" {
+			a.enter(c, idle, now)
+			return true
+		}
+		if !s.heldElsewhere && (c.granted || a.settled && c.claimedIn <= confirmed) {
+			a.startWhenDue(c, now)
+		}
+	case running:
+		if outdated || !mine && s.ownerRun.Held {
+			a.enter(c, stopping, now)
+			return true
+		}
+		if c.failures > 0 && now.Sub(c.since) >= stableAfter {
+			c.forgetFailures()
+			return true
+		}
+		if c.failures > 0 {
+			a.wakeAt(c, c.since.Add(stableAfter))
+		}
+	case stopping:
+		a.continueStop(c, now)
+	}
+	return false
+}
+
+func (a *agent) enter(c *child, next phase, now time.Time) {
+	if c.phase == idle {
+		a.held++
+	}
+	if next == idle {
+		a.held--
+	}
+	c.phase, c.since = next, now
+}
+
+func (a *agent) startWhenDue(c *child, now time.Time) {
+	switch {
+	case now.Before(c.notBefore):
+		a.wakeAt(c, c.notBefore)
+	case a.starting < maxStarting:
+		c.granted = true
+		a.enter(c, starting, now)
+		a.start(c)
+	case !c.queued:
+		c.queued = true
+		a.queued = append(a.queued, c)
+	}
+}
+
+func (a *agent) wakeAt(c *child, at time.Time) {
+	c.stopTimer()
+	c.timer = a.self.SendAfter(time.Until(at), wake{c.key})
+}
+
+func (c *child) stopTimer() {
+	if c.timer != nil {
+		c.timer.Stop()
+	}
+}

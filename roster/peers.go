@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+)
+
+// warnAfter is the number of ticks after which a lasting condition is logged.
+const warnAfter = 10
+
+// nodeState is what the membership says about another node.
+type nodeState uint8
+
+const (
+	nodeUnknown nodeState = iota
+	nodeReachable
+	nodeSuspect
+	nodeGone // it has left, or an operator has declared it down
+)
+
+// nodeStates asks the membership. A node without one, as in some tests, uses its connections.
+func (a *agent) nodeStates() map[banyan.Atom]nodeState {
+	states := map[banyan.Atom]nodeState{}
+	if a.members == nil {
+		for _, name := range a.node.BanyanNodes() {
+			states[name] = nodeReachable
+		}
+		return states
+	}
+	for m := range a.members.Members() {
+		switch {
+		case m.Name == a.view.self, m.State == cluster.Joining:
+		case m.State.Over():
+			states[m.Name] = nodeGone
+		case m.Reach == cluster.Suspect, m.Reach == cluster.Unreachable:
+			states[m.Name] = nodeSuspect
+		default:
+			states[m.Name] = nodeReachable
+		}
+	}
+	return states
+}
+
+// checkNodes brings the peers up to date with the membership.
+func (a *agent) checkNodes() {
+	a.flushSoon()
+	a.nodes = a.nodeStates()
+	for name, state := range a.nodes {
+		if state == nodeReachable && a.peers[name] == nil {
+			a.peers[name] = &peer{name: name}
+		}
+	}
+	for name, p := range a.peers {
+		state := a.nodes[name]
+		p.suspect = state == nodeSuspect
+		switch {
+		case p.present(), p.state == absent && state == nodeReachable:
+		case state == nodeGone, state == nodeUnknown && a.members != nil, state != nodeReachable && !p.missing():
+			a.dropPeer(p)
+		case state == nodeReachable && !p.inSession():
+			p.owed = owedUpdate
+			if p.monitor == (banyan.Reference{}) {
+				p.monitor = a.self.MonitorName(a.decl.processName(), name)
+			}
+		}
+	}
+}
+
+// sessionWith returns the peer of an agent from which an update has come, or nil if the update is to be ignored.
+func (a *agent) sessionWith(from banyan.PID) *peer {
+	old := a.peers[from.Node]
+	switch {
+	case old != nil && old.inSession() && old.agent == from:
+		return old
+	case old != nil:
+		a.dropPeer(old)
+	case a.nodes[from.Node] == nodeSuspect: // it would be missing at once; it is greeted when it is reachable
+		return nil
+	}
+	p := &peer{name: from.Node, state: syncing, agent: from, monitor: a.self.Monitor(from), owed: owedUpdate}
+	p.suspect = a.nodes[p.name] == nodeSuspect
+	a.peers[p.name] = p
+	return p
+}
+
+func (a *agent) dropPeer(p *peer) {
+	a.self.Demonitor(p.monitor)
+	delete(a.peers, p.name)
+	for key := range p.runs {
+		a.dirty[key] = true
+	}
+}
+
+// peerDown handles the exit of another agent, or the loss of the connection to it.
+func (a *agent) peerDown(down banyan.Down) {
+	a.flushSoon()
+	for _, p := range a.peers {
+		if p.monitor != down.Monitor {
+			continue
+		}
+		p.monitor = banyan.Reference{}
+		switch {
+		case down.Reason != banyan.ErrNoConnection: // its processes have exited with it
+			p.state, p.silence, p.runs = absent, 0, nil
+		case a.nodes[p.name] == nodeGone:
+			a.dropPeer(p)
+		case p.inSession():
+			p.state = lost
+		}
+	}
+}
+
+// tickPeers counts a tick, and makes the next flush send heartbeats.
+func (a *agent) tickPeers() {
+	for _, p := range a.peers {
+		p.silence++
+		if p.missing() {
+			p.missedFor++
+		}
+		if p.inSession() {
+			p.owed = max(p.owed, owedUpdate)
+		}
+		if p.state == synced && !a.keys.Covers(p.olderClock) { // it has a change whose writer did not reach this node
+			p.state = syncing
+		}
+		p.olderClock = p.clock
+		if p.state == absent && p.silence == warnAfter {
+			a.log.Warn("node does not run this roster, and gets no keys", "target", string(p.name))
+		}
+	}
+}
+
+// settle drops the missing peers if the others agree, and updates what follows from the view.
+func (a *agent) settle() {
+	for _, p := range a.peers {
+		if !p.missing() {
+			p.missedIn, p.missedFor = 0, 0
+		} else if p.missedIn == 0 {
+			p.missedIn = a.round
+			a.announce = true
+		}
+	}
+	missing := a.names((*peer).missing)
+	if len(missing) > 0 && a.mayDropMissing() {
+		a.log.Warn("roster takes over the keys of unreachable nodes", "nodes", missing)
+		for _, name := range missing {
+			a.dropPeer(a.peers[name])
+		}
+		missing = nil
+	}
+	a.awaits = a.awaited(a.status.Joined)
+	settled := len(a.awaits) == 0
+	now := status{
+		Joined:   a.status.Joined || settled,
+		Draining: a.node.Draining(a.view.self),
+		Weight:   a.status.Weight,
+		Sees:     a.names((*peer).present),
+		Missing:  len(missing),
+	}
+	a.announce = a.announce || !now.equal(a.status)
+	a.status = now
+
+	sites := []site{siteOf(a.view.self, now)}
+	for _, name := range now.Sees {
+		sites = append(sites, siteOf(name, a.peers[name].status))
+	}
+	if settled && !a.settled || !slices.Equal(sites, a.sites) {
+		a.markAllDirty()
+	}
+	a.settled, a.sites = settled, sites
+}
+
+// obstacle returns why this node starts no new keys, or nil.
+func (a *agent) obstacle() error {
+	switch {
+	case a.margin() < 0:
+		return fmt.Errorf(`this node cannot reach most of the others, %v: restart them, or if they are gone for good, `+
+			`run "banyan node forget" for each`, a.names((*peer).missing))
+	case !a.settled:
+		return fmt.Errorf("this node waits for %v", a.awaits)
+	case !slices.ContainsFunc(a.sites, func(s site) bool { return s.eligible }):
+		return errAllDraining
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/restart"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+const (
+	// castGrace is how long a process that is to stop still receives, until the other nodes have learned of that.
+	castGrace = 50 * time.Millisecond
+	// stopPoll is the interval at which a stop that could not proceed is tried again.
+	stopPoll = 20 * time.Millisecond
+
+	maxFailureText = 300
+)
+
+// attempt is one start of a child. Its process writes it.
+type attempt struct {
+	process atomic.Pointer[banyan.PID] // set before the constructor runs
+	crash   atomic.Pointer[banyan.CrashReport]
+	failed  atomic.Bool // the start has failed, perhaps without a process
+}
+
+func (t *attempt) pid() banyan.PID {
+	if pid := t.process.Load(); pid != nil {
+		return *pid
+	}
+	return banyan.PID{}
+}
+
+// start runs the constructor, without waiting for it.
+func (a *agent) start(c *child) {
+	t := &attempt{}
+	c.attempt, c.retired = t, false
+	a.starting++
+	spec := a.decl.child(c.key, c.args, func(self *banyan.Self) { t.process.Store(new(self.PID())) })
+	onCrash := banyan.OnCrash(func(r banyan.CrashReport) { t.crash.Store(&r) })
+	a.self.Go(func(context.Context) error {
+		_, err := spec.Start(a.self, banyan.Linked(), banyan.Supervised(&c.seen), onCrash)
+		t.failed.Store(err != nil)
+		hooks.Do(a.self, func() { a.started(c, err) })
+		return nil
+	})
+}
+
+func (a *agent) started(c *child, err error) {
+	a.starting--
+	a.markDirty(c.key)
+	if err != nil {
+		a.failed(c, err)
+		return
+	}
+	a.enter(c, running, time.Now())
+	a.byPID[c.attempt.pid()] = c
+	_ = a.self.Link(c.attempt.pid()) // repeats the Exit of a process that has exited already
+}
+
+func (a *agent) exited(pid banyan.PID, reason error) {
+	c := a.byPID[pid]
+	if c == nil {
+		return
+	}
+	delete(a.byPID, pid)
+	a.markDirty(c.key)
+	if c.phase == running {
+		a.failed(c, reason)
+		return
+	}
+	if report := c.attempt.crash.Load(); report != nil {
+		report.Log(a.log.With("key", c.key), "it was stopping")
+	}
+	a.enter(c, idle, time.Now())
+}
+
+// failed schedules a restart, for which the child keeps its claim.
+func (a *agent) failed(c *child, reason error) {
+	now := time.Now()
+	report := c.attempt.crash.Load()
+	if report != nil {
+		reason = report.Reason
+	}
+	text := guard.ErrorText(guard.Sound(reason))
+	c.failures++
+	c.failure = fmt.Sprintf("on %s: %s", a.view.self, strings.ToValidUTF8(text[:min(len(text), maxFailureText)], ""))
+	c.seen.Restarts.Add(1)
+	if c.failures > 1 || !a.decl.restartsAtOnce {
+		c.delay = a.decl.backoff.Next(c.delay, 0)
+		c.notBefore = now.Add(restart.Jitter(c.delay))
+	}
+	a.enter(c, claimed, now)
+
+	if report == nil && (!banyan.Abnormal(reason) || errors.Is(reason, banyan.ErrNodeStopped)) {
+		return
+	}
+	times, say := a.failures.Count(text, now)
+	if !say {
+		return
+	}
+	outcome := fmt.Sprintf("restarted in %v", c.delay)
+	if c.failures%failuresPerStrike == 0 {
+		outcome = "it keeps failing here, and goes to another node if there is one"
+	}
+	if report == nil {
+		report = &banyan.CrashReport{PID: c.attempt.pid(), Reason: reason}
+	}
+	report.Log(a.log.With("key", c.key, "times", times), outcome)
+}
+
+// continueStop lets a process handle what has been sent to it, and kills it after its Shutdown.
+func (a *agent) continueStop(c *child, now time.Time) {
+	pid := c.attempt.pid()
+	retireAt := c.since.Add(castGrace)
+	killAt := retireAt.Add(a.decl.shutdown)
+	switch {
+	case now.Before(retireAt):
+		a.wakeAt(c, retireAt)
+	case !now.Before(killAt):
+		a.kill(c)
+	case c.retired || a.decl.retire(a.self, pid) == nil:
+		c.retired = true
+		a.wakeAt(c, killAt)
+	default: // its mailbox is full
+		a.wakeAt(c, now.Add(stopPoll))
+	}
+}
+
+func (a *agent) kill(c *child) {
+	if a.decl.shutdown > 0 {
+		a.log.Error("process killed: it did not stop in time", "key", c.key, "shutdown", a.decl.shutdown)
+	}
+	_ = banyan.SendExit(a.self, c.attempt.pid(), banyan.ErrKill) // it may have exited
+}
+
+// stopAll stops all processes at once, as a supervisor does, and waits for them.
+func (a *agent) stopAll() {
+	var left []*child
+	for _, c := range a.children {
+		if c.phase >= starting {
+			left = append(left, c)
+		}
+	}
+	told := map[*child]bool{}
+	for deadline := time.Now().Add(a.decl.shutdown); len(left) > 0 && time.Now().Before(deadline); {
+		var alive []*child
+		for _, c := range left {
+			pid := c.attempt.pid()
+			if _, ok := a.node.Info(pid); !ok && !pid.IsZero() || c.attempt.failed.Load() {
+				continue
+			}
+			if !told[c] && !pid.IsZero() {
+				told[c] = true
+				_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
+			}
+			alive = append(alive, c)
+		}
+		left = alive
+		if len(left) > 0 {
+			time.Sleep(stopPoll)
+		}
+	}
+	for _, c := range left {
+		if !c.attempt.pid().IsZero() {
+			a.kill(c)
+		}
+	}
+}
+
+// retire stops a process after the messages that are queued, and after the replies that it has deferred.
+type retire[S any] struct{} //lint:any the state of any server
+
+// Cast stops the process, or tries again later.
+func (m retire[S]) Cast(_ S, self *banyan.Self) error {
+	if hooks.Owed(self) > 0 {
+		banyan.CastAfter[S](self, stopPoll, m)
+		return nil
+	}
+	self.Stop(banyan.ErrShutdown)
+	return nil
+}
+
+// shutdownOf returns how long a child may take to stop. It is 0 for supervisor.Kill.
+func shutdownOf(spec supervisor.Spec) time.Duration {
+	const century = 100 * 365 * 24 * time.Hour
+	return min(max(spec.Patience(), 0), century)
+}

@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+var (
+	// ErrExists is returned by Add for a key that is in the roster.
+	ErrExists = errors.New("the key is already in the roster")
+	// ErrNotFound is returned by Remove, and by calls and casts, for a key that is not in the roster.
+	ErrNotFound = errors.New("the key is not in the roster")
+)
+
+func init() {
+	banyan.RegisterError("roster.exists", ErrExists)
+	banyan.RegisterError("roster.not_found", ErrNotFound)
+}
+
+// Roster declares a set of keys, each of which has a server with the state S and arguments of type A. It is safe for
+// concurrent use. Its methods act on the node of their context, which must be running its [Roster.Spec].
+type Roster[S, A any] struct{ d declaration }
+
+// New declares a roster. All nodes must use the same name for it. start is the constructor of a key's process. It runs
+// at each start, restart and move, and has 30 seconds unless banyan.StartTimeout says otherwise.
+//
+// The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade.
+// The options apply to each process, and may be supervisor.Backoff, supervisor.Shutdown and supervisor.With.
+func New[S, A any](
+	name string,
+	start func(ctx context.Context, self *banyan.Self, key string, args A) (S, error),
+	opts ...supervisor.ChildOption,
+) *Roster[S, A] {
+	opts = append([]supervisor.ChildOption{supervisor.With(banyan.StartTimeout(startTimeout))}, opts...)
+	r := &Roster[S, A]{declaration{name: name, argsType: reflect.TypeFor[A]()}}
+	r.d.child = func(key string, data []byte, begin func(*banyan.Self)) supervisor.Spec {
+		return supervisor.Worker(key, func(ctx context.Context, self *banyan.Self) (state S, err error) {
+			begin(self)
+			args, err := r.decode(data)
+			if err != nil {
+				return state, err
+			}
+			return start(ctx, self, key, args)
+		}, opts...)
+	}
+	r.d.retire = func(self *banyan.Self, pid banyan.PID) error {
+		ref, err := banyan.RefOf[S](self.Node(), pid)
+		if err != nil {
+			return err
+		}
+		return banyan.Cast(banyan.NoWait(self), ref, retire[S]{})
+	}
+	r.d.readOptions(r.d.child("", nil, nil))
+	return r
+}
+
+func (r *Roster[S, A]) decode(data []byte) (args A, err error) {
+	err = r.d.decode(data, reflect.ValueOf(&args).Elem())
+	return args, err
+}
+
+// Spec returns the child that runs the roster on one node. Add it to a supervisor on every node that is to run keys or
+// call them. Put it after the children that the processes need, and before those that use the roster.
+func (r *Roster[S, A]) Spec() supervisor.Spec { return r.d.spec() }
+
+// Add adds a key, and returns when all reachable nodes have it. It does not wait for the constructor. It returns
+// [ErrExists] for a duplicate, also if two nodes add the key at the same time. After a timeout the key may have been
+// added.
+func (r *Roster[S, A]) Add(ctx context.Context, key string, args A) error {
+	if err := r.d.add(ctx, key, reflect.ValueOf(&args).Elem()); err != nil {
+		return fmt.Errorf("roster %s: add %.100q: %w", r.d.name, key, err)
+	}
+	return nil
+}
+
+// Remove removes a key, and returns when all reachable nodes know that. The process then handles its queued messages,
+// and exits. A process may remove its own key.
+func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
+	if err := r.d.remove(ctx, key); err != nil {
+		return fmt.Errorf("roster %s: remove %.100q: %w", r.d.name, key, err)
+	}
+	return nil
+}
+
+// Sync makes the roster equal to the result of load. It adds and removes keys, and restarts the processes whose
+// arguments have changed. If load fails, or its result is invalid, nothing changes.
+//
+// Use it if a table or a file says which keys should run. Call it on every node, at the start and after each change of
+// the source. If another node changes a key while load runs, Sync calls load again.
+func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
+	err := r.d.sync(ctx, func() (map[string][]byte, error) {
+		all, err := load(ctx)
+		if err != nil {
+			return nil, err
+		}
+		encoded := make(map[string][]byte, len(all))
+		for key, args := range all {
+			encoded[key], err = r.d.encode(key, reflect.ValueOf(&args).Elem())
+			if err != nil {
+				return nil, fmt.Errorf("key %.100q: %w", key, err)
+			}
+		}
+		return encoded, nil
+	})
+	if err != nil {
+		return fmt.Errorf("roster %s: sync: %w", r.d.name, err)
+	}
+	return nil
+}
+
+// Of returns the destination of a key, for banyan.Call and banyan.Cast. While the process starts or moves, a call waits
+// until its deadline, and a cast for five seconds unless its context has a deadline.
+func (r *Roster[S, A]) Of(key string) banyan.Dest[S] { return dest[S]{target{r.d.name, key}} }
+
+// Entry describes a key.
+type Entry[A any] struct {
+	Key  string
+	Args A
+	// PID is zero while the process is not running.
+	PID banyan.PID
+	// Err is the last failure of a process that is not running, or says that this build cannot decode Args.
+	Err error
+}
+
+// List returns all keys in order, as this node knows them. It sends no message.
+func (r *Roster[S, A]) List(ctx context.Context) ([]Entry[A], error) {
+	all, err := r.d.snapshot(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("roster %s: list: %w", r.d.name, err)
+	}
+	entries := make([]Entry[A], 0, len(all))
+	for _, key := range slices.Sorted(maps.Keys(all)) {
+		l := all[key]
+		e := Entry[A]{Key: key, PID: l.pid}
+		e.Args, e.Err = r.decode(l.args)
+		if l.failure != "" {
+			e.Err = errors.New("it has failed " + l.failure)
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}

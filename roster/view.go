@@ -1,0 +1,214 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"math"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/rendezvous"
+	"github.com/banyan-go/banyan/roster/internal/replica"
+)
+
+// This file decides which nodes count, and which of them owns a key. It reads no clock and sends nothing.
+//
+// A node starts new keys only while its view is settled: every node that it counts is present and in sync, and none of
+// them sees a node that this one does not. A missing node counts until the others have agreed to drop it. A node that
+// is cut off gets no such agreement, so it keeps its own keys and takes no others.
+
+// Times are counted in ticks, so that a pause of this node does not look like the silence of others.
+const (
+	maxSilence = 5 // after which a peer is missing, whatever the membership says
+
+	// Exactly half of the nodes cannot tell a failure of the others from a partition. They take over after this wait,
+	// which lets a node reconnect after a pause.
+	halfWait = 4
+)
+
+// round numbers the flushes of one agent.
+type round uint64
+
+type peerState uint8
+
+const (
+	greeting peerState = iota // it has not answered yet, and does not count
+	absent                    // its node does not run the roster; it does not count
+	syncing                   // it has answered, and this node waits for its whole state
+	synced                    // this node has its state, and every update since
+	lost                      // the connection broke while it was syncing or synced
+)
+
+// peer is the agent of another node.
+type peer struct {
+	name    banyan.Atom
+	state   peerState
+	suspect bool // the membership cannot reach its node
+	silence int  // ticks since its last update, or since it was first greeted
+
+	agent   banyan.PID       // valid while it is syncing or synced
+	monitor banyan.Reference // zero while it is absent or lost, and not greeted again
+
+	// While it is missing: the first round that was sent since, and the ticks that have passed.
+	missedIn  round
+	missedFor int
+
+	status status         // from its last update
+	runs   map[string]run // by key; up to date only while it is synced
+
+	received round // its last round
+	acked    round // our last round that it has applied; 0 while it waits for our whole state
+	sent     round // our last round that was sent to it
+	sentFull round // the last of those with our whole state
+	owed     owed
+
+	sentVersion       uint64        // of our replica, when it was last told the clock
+	clock, olderClock replica.Clock // its clock, now and at the last tick
+}
+
+// owed is what the next flush has to send to a peer.
+type owed uint8
+
+const (
+	owedNothing owed = iota
+	owedUpdate
+	owedFull
+)
+
+func (p *peer) inSession() bool { return p.state == syncing || p.state == synced }
+func (p *peer) present() bool   { return p.inSession() && !p.suspect && p.silence < maxSilence }
+func (p *peer) missing() bool   { return (p.inSession() || p.state == lost) && !p.present() }
+
+// view is what one agent knows about all.
+type view struct {
+	self  banyan.Atom
+	peers map[banyan.Atom]*peer
+}
+
+// names returns the peers for which want is true, sorted.
+func (v view) names(want func(*peer) bool) []banyan.Atom {
+	var names []banyan.Atom
+	for name, p := range v.peers {
+		if want(p) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// margin returns by how many the present nodes, including this one, outnumber the missing ones.
+func (v view) margin() int {
+	margin := 1
+	for _, p := range v.peers {
+		if p.present() {
+			margin++
+		} else if p.missing() {
+			margin--
+		}
+	}
+	return margin
+}
+
+// confirmed returns the last round that all present peers have applied.
+func (v view) confirmed() round {
+	least := round(math.MaxUint64)
+	for _, p := range v.peers {
+		if p.present() {
+			least = min(least, p.acked)
+		}
+	}
+	return least
+}
+
+// unseen returns the nodes that a present peer sees, and this node does not.
+func (v view) unseen() []banyan.Atom {
+	var names []banyan.Atom
+	for _, p := range v.peers {
+		if !p.present() {
+			continue
+		}
+		for _, name := range p.status.Sees {
+			if other := v.peers[name]; name != v.self && (other == nil || !other.present()) {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// mayDropMissing reports whether the present nodes agree that the missing ones are gone. Each of them must have
+// answered since: one that is merely not suspected yet is no evidence.
+func (v view) mayDropMissing() bool {
+	margin, confirmed := v.margin(), v.confirmed()
+	for _, p := range v.peers {
+		if p.missing() && (confirmed < p.missedIn || margin == 0 && p.missedFor < halfWait) {
+			return false
+		}
+	}
+	return margin >= 0 && len(v.unseen()) == 0
+}
+
+// awaited returns the nodes that keep the view from being settled, sorted. A node that has not joined yet also waits
+// for those that it has greeted, and does not begin on the minority side of a partition.
+func (v view) awaited(joined bool) []banyan.Atom {
+	names := v.names(func(p *peer) bool {
+		if !joined && (p.state == greeting && p.silence < maxSilence || p.present() && p.status.Missing > 0) {
+			return true
+		}
+		return p.missing() || p.state == syncing || p.state == synced && p.acked == 0
+	})
+	names = append(names, v.unseen()...)
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// site is a present node, as far as the placement of keys depends on it.
+type site struct {
+	name     banyan.Atom
+	hash     uint64
+	weight   float64
+	eligible bool // it takes keys
+}
+
+func siteOf(name banyan.Atom, s status) site {
+	return site{name, rendezvous.Hash(string(name)), s.Weight, s.Joined && !s.Draining}
+}
+
+// survey is what the present nodes say about one key.
+type survey struct {
+	owner         banyan.Atom // "" if no node is eligible
+	ownerRun      run
+	heldElsewhere bool
+	running       banyan.PID // the owner's process if it has one, or else any
+	failure       string     // the last one on any node
+}
+
+// surveyOf finds the owner of a key: of the eligible nodes on which it has failed least, the one with the highest
+// rendezvous score. A join or a leave therefore moves only that node's share.
+func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom) run) survey {
+	var s survey
+	var best float64
+	hash := rendezvous.Hash(key)
+	for _, site := range sites {
+		r := runOn(site.name)
+		s.heldElsewhere = s.heldElsewhere || r.Held && site.name != self
+		if !r.PID.IsZero() {
+			s.running = r.PID
+		}
+		if r.Failure != "" {
+			s.failure = r.Failure
+		}
+		if !site.eligible {
+			continue
+		}
+		score := rendezvous.Score(hash, site.hash, site.weight)
+		if s.owner == "" || r.Strikes < s.ownerRun.Strikes || r.Strikes == s.ownerRun.Strikes && score > best {
+			s.owner, s.ownerRun, best = site.name, r, score
+		}
+	}
+	if !s.ownerRun.PID.IsZero() {
+		s.running = s.ownerRun.PID
+	}
+	return s
+}
