@@ -60,6 +60,11 @@ var twice = []Symptom{tookEffectTwice, failureCommitted, chargedTwice, wrongRepl
 const storeFile = "internal/test/simulator/store.go"
 
 var injectedBugs = map[string]injectedBug{
+	// Rosters.
+	"roster-starts-before-the-old-process-exits": bug("roster/child.go",
+		"if !s.heldElsewhere &&", "if (BUG || !s.heldElsewhere) &&",
+		func(s *Scenario) bool { return s.Shifts && doing("restart", "drain", deployCommand)(s) }, twoHolders),
+
 	// Sagas.
 	"failed-step-is-not-undone": bug("workflow/entry.go",
 		"maybe || e.undoneByID()", "maybe || e.undoneByID()\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",

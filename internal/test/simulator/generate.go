@@ -83,6 +83,7 @@ func Generate(seed uint64) *Scenario {
 	}
 	s.AbsentReads = g.oneIn(3)
 	s.Devices = s.Seed%5 < 2
+	s.Shifts = s.Seed%3 == 1
 	g.addUndosByID()
 	g.addLateSignal()
 	if g.oneIn(3) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -50,6 +51,8 @@ type node struct {
 	machine *machine
 	build   *build
 	service *service.Service
+	// shiftTable is nil without Scenario.Shifts. It is set before the node is ready.
+	shiftTable *db.Table[string, int]
 	// ctx is for the calls of its clients. It is canceled when the node is gone.
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -54,6 +54,9 @@ func (w *world) startObservers() *observers {
 	if w.scenario.Devices {
 		o.startDevices()
 	}
+	if w.scenario.Shifts {
+		o.startShifts()
+	}
 	for i, key := range watchedKeys {
 		if !w.plan.processes[account+"/"+key] {
 			continue

@@ -27,6 +27,8 @@ type Scenario struct {
 	AbsentReads bool `json:"absent_reads,omitempty"`
 	// Devices adds the observers of a saved state machine and of a registry.
 	Devices bool `json:"devices,omitempty"`
+	// Shifts adds a table that a roster follows.
+	Shifts bool `json:"shifts,omitempty"`
 	// Carries declares a context value and an interceptor, with which messages take other paths.
 	Carries  bool      `json:"carries,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`

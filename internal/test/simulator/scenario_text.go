@@ -33,6 +33,9 @@ func (s *Scenario) String() string {
 	if s.Devices {
 		fmt.Fprintln(&b, "a device reconnects, and rents a locker")
 	}
+	if s.Shifts {
+		fmt.Fprintln(&b, "a roster follows a table")
+	}
 	if s.AbsentReads {
 		fmt.Fprintln(&b, "absent keys are read")
 	}

@@ -19,6 +19,7 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		k.try(func(s *Scenario) { s.Alarms = false })
 		k.try(func(s *Scenario) { s.AbsentReads = false })
 		k.try(func(s *Scenario) { s.Devices = false })
+		k.try(func(s *Scenario) { s.Shifts = false })
 		k.try(func(s *Scenario) { s.Carries = false })
 		k.apply(stepRemovals)
 		k.try(func(s *Scenario) { s.Limits.Lane = 0 })

@@ -73,6 +73,7 @@ type world struct {
 	runs       map[token]*run
 	holders    map[string][]holder // by the name of their token
 	slowStarts map[string]Duration // by key: the next constructor takes that long
+	shifts     []*shift            // that have not exited
 	restoring  *clusterRestore     // or nil
 	outsider   context.Context     // of a client that is not a member, or nil
 }
@@ -113,6 +114,9 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 	}
 	for _, p := range w.build(s.First).placed {
 		parts = append(parts, p)
+	}
+	if s.Shifts {
+		parts = append(parts, service.Before(startShifts))
 	}
 	if s.Carries {
 		parts = append(parts, declareCarried())
@@ -156,6 +160,9 @@ func (w *world) run() []Violation {
 	observers.stop()
 	if w.scenario.Devices && len(found) == 0 {
 		found = w.awaitLocker()
+	}
+	if w.scenario.Shifts && len(found) == 0 {
+		found = w.awaitShifts()
 	}
 	// Work that a known bug keeps retrying would make idle time costly.
 	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
