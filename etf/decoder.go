@@ -42,6 +42,8 @@ type Decoder struct {
 	strict bool // a struct refuses keys that it does not have
 
 	hints *hint.Reader // see hint.go
+	// nesting is how many Fields hints are around the input: see hint_fields.go.
+	nesting int
 
 	markRoom int // 1 while reading for an UnmarshalTerm, see passon.go; else 0
 

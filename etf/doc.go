@@ -70,8 +70,9 @@
 // A generated protobuf message that is implied travels as a binary in protobuf's own format. One that is registered has
 // that binary as its only field, with the key protobuf.
 //
-// Between Banyan nodes a message also has hints, by which values in interfaces, empty slices and times arrive
-// unchanged: see docs/wire.md. The functions of this package neither write nor read them.
+// Between Banyan nodes a message also has hints, by which values in interfaces, empty slices, times and structs
+// with marshalers arrive unchanged: see docs/wire.md. The functions of this package neither write nor
+// read them.
 //
 // # Tags
 //

@@ -29,6 +29,8 @@ type Encoder struct {
 	// places is scratch of hashKeys.
 	places []uint32
 	hints  *hint.Writer // see hint.go
+	// private is set while the content of a Fields hint is written: see hint_fields.go.
+	private *privateWalk
 
 	// Banyan says that whoever reads is Banyan too. A zero [Reference] then travels as one of no words; in a message
 	// to an Erlang node, which would end the connection for that, it has one. A Decoder gives the zero Reference for

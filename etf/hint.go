@@ -230,6 +230,9 @@ func (e *Encoder) dynamic(v any) error { //lint:any the content of an interface
 		return e.nested(v)
 	}
 	pl, err := planOf(v)
+	if e.private != nil && (err != nil || pl.descriptor() == "" || isSharedPointer(pl.typ)) {
+		return encodeErr("a %T in an interface would arrive changed", v)
+	}
 	if err != nil || pl.descriptor() == "" {
 		return e.nested(v)
 	}
@@ -278,6 +281,9 @@ func (d *Decoder) dynamic(iface reflect.Type) (v any, ok bool, err error) { //li
 	pl, err := describedPlan(descriptor)
 	if err != nil {
 		return nil, true, d.fail(d.pos, "%v", err)
+	}
+	if d.nesting > 0 && (pl == nil || !pl.typ.Implements(iface) || pl.descriptor() != string(descriptor)) {
+		return nil, true, d.fail(d.pos, "this program lacks the type of a value in an interface")
 	}
 	if pl == nil || !pl.typ.Implements(iface) {
 		return nil, false, nil

@@ -106,6 +106,7 @@ func planFor(t reflect.Type) (*plan, error) {
 type compiler struct {
 	seen       map[planKey]*plan // in the making; a recursive type finds itself here
 	generation uint64
+	private    *privateCompiler // set for the content of a Fields hint, whose plans are not shared
 }
 
 // planKey is a type, and the option of a field that says how it is represented, if there is one.
@@ -117,7 +118,7 @@ type planKey struct {
 // plan returns the plan of t, represented as an option says, which is at path in the type it was asked for. The plan may be unfinished when t is
 // recursive: whoever uses it must call through the *plan and not copy its functions.
 func (c *compiler) plan(t reflect.Type, as, path string) (*plan, error) {
-	if t.Kind() != reflect.Interface && as == "" {
+	if t.Kind() != reflect.Interface && as == "" && c.private == nil {
 		if p, ok := plans.Load(typeWord(t)); ok && p.generation == c.generation {
 			return p, nil
 		}
@@ -149,6 +150,9 @@ func planError(path, format string, args ...any) error {
 // fill makes p.enc and p.dec.
 func (c *compiler) fill(p *plan, as, path string) error {
 	t := p.typ
+	if c.private != nil {
+		return c.fillPrivate(p)
+	}
 	if as != "" {
 		return c.represent(p, as, path)
 	}

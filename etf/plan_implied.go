@@ -31,6 +31,7 @@ func (c *compiler) implied(p *plan, path string) error {
 	if c.structAs(p, path, typereg.Map, "") != nil {
 		c.seen = before // plans made on the way may refer to the one that failed
 		codec.fill(p)
+		hintFields(p, codec)
 	}
 	return nil
 }
@@ -73,14 +74,13 @@ func newByteCodec[M, U any](marshalName, unmarshalName string, marshal func(M) (
 }
 
 var (
+	textCodec = newByteCodec("MarshalText", "UnmarshalText",
+		encoding.TextMarshaler.MarshalText, encoding.TextUnmarshaler.UnmarshalText)
+	binaryCodec = newByteCodec("MarshalBinary", "UnmarshalBinary",
+		encoding.BinaryMarshaler.MarshalBinary, encoding.BinaryUnmarshaler.UnmarshalBinary)
+	jsonCodec = newByteCodec("MarshalJSON", "UnmarshalJSON", jsonMarshaler.MarshalJSON, jsonUnmarshaler.UnmarshalJSON)
 	// byteCodecs is in order of preference, which is part of the wire format.
-	byteCodecs = []*byteCodec{
-		newByteCodec("MarshalText", "UnmarshalText",
-			encoding.TextMarshaler.MarshalText, encoding.TextUnmarshaler.UnmarshalText),
-		newByteCodec("MarshalBinary", "UnmarshalBinary",
-			encoding.BinaryMarshaler.MarshalBinary, encoding.BinaryUnmarshaler.UnmarshalBinary),
-		newByteCodec("MarshalJSON", "UnmarshalJSON", jsonMarshaler.MarshalJSON, jsonUnmarshaler.UnmarshalJSON),
-	}
+	byteCodecs = []*byteCodec{textCodec, binaryCodec, jsonCodec}
 	// bigFloatCodec keeps the precision, which the text of a big.Float does not.
 	bigFloatCodec = newByteCodec("GobEncode", "GobDecode", (*big.Float).GobEncode, (*big.Float).GobDecode)
 )

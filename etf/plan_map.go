@@ -36,7 +36,7 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 		s.value.SetZero()
 		pool.Put(s)
 	}
-	mayCoincide := !distinctTerms(t.Key())
+	mayCoincide := c.private == nil && !distinctTerms(t.Key()) // a hint is never read as a generic term
 	p.enc = func(e *Encoder, p unsafe.Pointer) error {
 		m := reflect.NewAt(t, p).Elem()
 		if err := e.enterAt(m.UnsafePointer(), m.Len(), key); err != nil {

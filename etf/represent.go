@@ -22,6 +22,9 @@ func (c *compiler) represent(p *plan, as, path string) error {
 		return nil
 	case as == "text" && speaks(t, textMarshalerType) && speaks(t, textUnmarshalerType):
 		textPlan(p)
+		if t.Kind() == reflect.Struct {
+			hintFields(p, textCodec)
+		}
 		return nil
 	case t == timeType || t == durationType || termPlan(&plan{typ: t}) || speaks(t, marshalerType) || speaks(t, unmarshalerType):
 		return misfit(t, as, path)

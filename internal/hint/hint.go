@@ -25,6 +25,8 @@ const (
 	Type     Code = 18 // the descriptor of the dynamic type of an interface
 	// ErrorClass is on the error of a reply: see package errclass.
 	ErrorClass Code = 19
+	// Fields is on the result of a marshaler: see Writer.AddFields.
+	Fields Code = 20
 )
 
 const (

@@ -23,6 +23,7 @@ placed process to another node, and the messages of typed ~pubsub~ topics. Their
 | A nil or empty slice or map; a pointer to a nil or zero value | the same, also with ~omitempty~ |
 | NaN, an infinity, -0 | the same |
 | A time, in any year and with any tag | the same instant and location, without a monotonic clock reading. If the receiver lacks the zone, or its local zone differs, a fixed zone with the same offset |
+| A struct with unexported fields and a marshaler, such as an ~Option[time.Time]~ or a decimal | the same fields, with [these exceptions](#structs-with-marshalers) |
 
 Complex numbers cannot be sent. Two pointers to one value arrive as two values.
 
@@ -35,6 +36,38 @@ These have no hints either: the contents of ~etf.Tuple~, ~etf.List~ and ~etf.Map
 and their replies; the replies of ~TermCall~ and ~Request.Reply~; the arguments and results of ~rpc~; the arguments of a remote
 spawn; exit reasons; ~pubsub.Topics[any]~ and presence metadata; and ~etf.Marshal~, which ~db~ uses. When a registered call
 answers an ~Ask~, an ~omitempty~, ~nil~ or ~undefined~ tag in the reply drops only the exact zero value, not an empty slice or map.
+
+## Structs with marshalers
+
+A struct with unexported fields is sent as the result of its text, binary or JSON marshaler, and so is one in a field with the
+tag ~text~. Between Go nodes a hint adds its fields, so it keeps what the marshaler omits: a time zone, a field with ~json:"-"~,
+the scale of a decimal. The marshaler must still succeed.
+
+Some fields cannot be copied to another node. Then the unmarshaler builds the value, the binary one if there is one, and the hint
+restores only the exported fields and, in a generic type, the other fields that have no pointers or interfaces. It leaves out a
+field that an unexported one may point into. This applies to a struct with:
+
+- a function, channel, ~uintptr~, ~unsafe.Pointer~ or complex number;
+- a ~unique.Handle~, a ~*time.Location~, or an unexported ~error~ that is not nil;
+- a pointer that a local call shares: one to a type with ~Immutable~, or an unexported one in a non-generic type with ~Immutable~ or ~Clone~;
+- a cycle, or two unexported fields that lead to the same struct or map;
+- a value in an interface that the sender cannot name, such as an unregistered struct;
+- a field with the tag ~etf:"-"~.
+
+Use that tag for a field that is valid only in its own process, such as a cached hash:
+
+~~~go
+type Key struct {
+	name string
+	hash uint64 ~etf:"-"~ // UnmarshalText computes it
+}
+~~~
+
+The unmarshaler alone builds the value if it holds a lock, or if the receiver:
+
+- has other fields in the type, as during a rolling upgrade, or runs an earlier release;
+- lacks the type of a value in an interface;
+- gets a different result from the marshaler for the copied fields, as with an index into a table of the sender.
 
 ## Protobuf messages
 
