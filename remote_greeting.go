@@ -24,6 +24,8 @@ type greeting struct {
 	probed atomic.Bool
 	done   context.Context // canceled when known is set
 	cancel context.CancelFunc
+
+	loads loadQueries // see remote_load.go
 }
 
 // greeter is a Peer that can be a Banyan node of any version.

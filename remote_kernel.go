@@ -24,6 +24,8 @@ func newKernel(_ context.Context, self *Self) (*kernel, error) {
 		RegisterCast[draining]("draining")
 		RegisterCast[gaveUp]("gave_up")
 		RegisterCast[cycleProbe]("%cycle_probe")
+		RegisterCast[loadQuery]("%load_query")
+		RegisterCast[loadReply]("%load_reply")
 		RegisterCall[pollTrace]("%poll_trace")
 	})
 	return &kernel{self.Node()}, nil
@@ -39,17 +41,21 @@ type hello struct {
 // protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
 // say that they have given up; 5 since nodes answer ring_wanted;
 // 6 since messages carry values; 7 since calls carry their deadlines, and messages have hints; 8 since a spawn
-// may name its process.
-const protocolVersion = 8
+// may name its process; 9 since nodes answer load_query.
+const protocolVersion = 9
 
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }
 
 // greeted takes note of a hello, of a drain, and of a call that was given up; false if it is another message. A peer
-// sends these only once, so they bypass the kernel's process, which may be restarting.
+// sends these only once, so they bypass the kernel's process, which may be restarting. So do queries for
+// the load and their replies, which must not wait for a turn.
 func (l *remoteNode) greeted(s *Signal) bool {
 	if s.Name != kernelName || s.Op != OpSendName {
 		return false
+	}
+	if l.handleLoad(&s.Body) {
+		return true
 	}
 	if m, ok := s.Body.Value.(*gaveUp); ok {
 		l.abandoned.add(m.Call)
@@ -62,6 +68,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 	}
 	m, ok := s.Body.Value.(*hello)
 	if ok {
+		l.greeting.loads.supported.Store(m.Version >= 9)
 		l.naming.Store(m.Version >= 8)
 		l.timed.Store(m.Version >= 7)
 		l.carrier.Store(m.Version >= 6)

@@ -23,7 +23,8 @@ const (
 	// Weighted is RoundRobin by the weights of the nodes. Weights come from Among (package route/members); without it all
 	// nodes weigh the same.
 	Weighted = Policy(balance.Weighted)
-	// LeastLoaded takes the target with the fewest messages out, and queued as far as that is known.
+	// LeastLoaded takes the target with the fewest unanswered and queued messages. If calls take much longer than a
+	// round trip, it asks the targets' nodes before each call, and so sees the messages of all other senders.
 	LeastLoaded = Policy(balance.LeastLoaded)
 	// TwoChoices takes the better of two at random: fewer messages out, faster answers.
 	TwoChoices = Policy(balance.TwoChoices)

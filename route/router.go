@@ -147,6 +147,11 @@ func (r *Router[S]) try(ctx context.Context, a banyan.Attempt, req balance.Reque
 		}
 		return nil, err
 	}
+	if r.cfg.balance.Policy == balance.LeastLoaded && !a.Cast && !a.Hedge && !req.Keyed {
+		if t, err = r.survey(ctx, a, t, req); err != nil {
+			return nil, err
+		}
+	}
 	if a.Hedge {
 		r.stats.Hedged++
 	}

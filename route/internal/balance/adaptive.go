@@ -80,7 +80,7 @@ func (t *Target[K]) slowness(median float64) float64 {
 
 // queue is how much a target has before it: our own messages, and what it told of others', which drains.
 func (t *Target[K]) queue(now time.Duration) float64 {
-	return float64(t.out) + t.others(now)
+	return float64(t.out+t.claims) + t.others(now)
 }
 
 // others is what it told of others' messages, drained since.

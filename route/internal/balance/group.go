@@ -63,6 +63,7 @@ type Group[K comparable] struct {
 	trickle time.Duration
 	tokens  []*Target[K] // believed to be idle, the latest last
 	scratch []*Target[K]
+	peers   map[string]*peer // by node; only of those that a survey has included
 
 	medianFor int // so many more choices
 	medianNow float64
@@ -109,6 +110,7 @@ func (g *Group[K]) Set(now time.Duration, members []Member[K]) {
 			delete(g.byID, id)
 		}
 	}
+	g.prunePeers()
 	g.dirty = true
 }
 

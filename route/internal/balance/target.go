@@ -22,6 +22,7 @@ type Target[K comparable] struct {
 	closed time.Duration // when it was closed last
 	gen    uint64        // the last Set that had it
 
+	claims         int // surveys that are about to choose it
 	out            int
 	oldest, newest *Ticket[K]
 	heard          time.Duration // when it last answered anything
