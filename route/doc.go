@@ -27,7 +27,7 @@
 //
 // A [Pool] is a child of a supervisor. It starts workers on the nodes, replaces those that crash or lose their node,
 // and rebalances them one at a time when nodes join or drain. [Explain] reports their placement, and [Follow] each
-// move.
+// move. [Backoff] delays restarts while a dependency is down.
 //
 // # Concurrency
 //
@@ -47,12 +47,14 @@
 //   - User functions are called without locks, and a panic in one does not stop the router or the pool.
 //   - A pool exits after its workers. They are killed if they take longer than its Patience.
 //   - A pool's restart intensity counts crashes on all nodes together, except on those that it has set aside.
+//     With Backoff, it counts none.
 //   - Rebalancing always terminates.
 //
 // # Not guaranteed
 //
 // A router estimates load from its own messages, and from the queue length and service time that replies report. Erlang
-// servers do not report these.
+// servers do not report these. [LeastLoaded] also asks the targets' nodes before long calls, but a target can become busy
+// between the answer and the call.
 //
 // A pool runs on one node and exits with it, as do its workers; something else must start it on another node. After a
 // lost connection, a worker may run until its own node detects the loss. Use package place for a process that must run
@@ -61,5 +63,6 @@
 // # Costs
 //
 // Choosing a target scans all targets once or twice under a lock, which suits up to a few hundred. While messages flow,
-// the list of targets is refreshed every 50 ms.
+// the list of targets is refreshed every 50 ms. Before a long call, LeastLoaded asks up to eight nodes, which usually
+// takes one or two round trips.
 package route

@@ -30,7 +30,7 @@ const (
 	Zone
 )
 
-// PoolOption changes a pool: Spread, Where, Over, Intensity, Pace, Grace, Patience, StartTimeout, OnMove.
+// PoolOption changes a pool: Spread, Where, Over, Intensity, Backoff, Pace, Grace, Patience, StartTimeout, OnMove.
 type PoolOption interface{ pool(*poolConfig) }
 
 type poolConfig struct {
@@ -38,6 +38,7 @@ type poolConfig struct {
 	plan    planner
 	nodes   Nodes
 	options restart.Options
+	backoff *restart.Backoff // nil: workers restart at once
 	pace    time.Duration
 	grace   time.Duration
 	// patience is how long workers may take to end with the pool.

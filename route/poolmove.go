@@ -4,6 +4,7 @@ package route
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -22,7 +23,7 @@ func (p *PoolServer) balance(self *banyan.Self) {
 	if len(bad) > 0 {
 		p.soon(self, badFor) // they will be of use again
 	}
-	from, to, why, ok := p.cfg.plan.move(p.cfg.nodes.List(), p.count(), bad)
+	from, to, why, ok := p.nextMove(bad)
 	if !ok {
 		return
 	}
@@ -88,6 +89,10 @@ func (explain) Call(p *PoolServer, _ *banyan.Self) (Placement, error) {
 		info := SlotInfo{Slot: i, Why: s.why}
 		if p.running(s.pid) {
 			info.PID = s.pid
+		}
+		if !s.due.IsZero() {
+			left := max(time.Until(s.due), 0).Round(time.Millisecond)
+			info.Why = fmt.Sprintf("it waits for its backoff, and restarts in %v; %s", left, s.why)
 		}
 		e.Slots = append(e.Slots, info)
 	}

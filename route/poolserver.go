@@ -25,6 +25,7 @@ type PoolServer struct {
 	parent    banyan.PID
 	restarts  restartLog
 	slots     []slot
+	delays    []slotDelay // by slot
 	byPID     map[banyan.PID]int
 	perNode   map[banyan.Atom]int // counts byPID, because each start needs it; has no zeros
 	list      *workerList
@@ -40,7 +41,8 @@ type PoolServer struct {
 type slot struct {
 	pid     banyan.PID // zero while it does not run
 	why     string
-	waiting bool // for a node that may have it: see fill
+	waiting bool      // for a node that may have it: see fill
+	due     time.Time // when its backoff is over; zero unless it waits for that
 }
 
 // nodeFailure is why a node was not able to start a worker, and until when it is not asked again.
@@ -85,6 +87,9 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 	if err := c.options.Validate(); err != nil {
 		return nil, err
 	}
+	if c.backoff != nil && c.backoff.Validate() != nil {
+		return nil, fmt.Errorf("pool %s: %w: %w", c.name, banyan.ErrBadArgument, c.backoff.Validate())
+	}
 	if c.plan.size < 0 {
 		return nil, fmt.Errorf("pool %s: %w: its size is %d, it must not be negative", c.name, banyan.ErrBadArgument, c.plan.size)
 	}
@@ -95,6 +100,7 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 		cfg: c, parent: parent, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
 		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]nodeFailure{},
 		perNode: map[banyan.Atom]int{}, list: &workerList{bySlot: make([]banyan.PID, c.plan.size)},
+		delays:   make([]slotDelay, c.plan.size),
 		restarts: restartLog{intensity: c.options.Intensity, period: c.options.Period, aside: map[banyan.Atom]exclusion{}},
 	}
 	if err := p.begin(self); err != nil {
@@ -196,7 +202,13 @@ func (p *PoolServer) start(self *banyan.Self, i int, why string) error {
 			return err
 		}
 		none.errs = append(none.errs, err)
-		none.failed = none.failed || p.constructorFailed(self, c.Node, err, time.Since(began))
+		took := time.Since(began)
+		if p.constructorFailed(self, c.Node, err, took) {
+			none.failed = true
+			if p.cfg.backoff != nil && tooLong*took <= badFor { // the slot waits, so other slots need not avoid the node
+				delete(p.bad, c.Node)
+			}
+		}
 	}
 	return none
 }
@@ -226,6 +238,7 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 	old := p.slots[i].pid
 	p.removeWorker(old)
 	p.slots[i] = slot{pid: pid, why: why}
+	p.delays[i].node, p.delays[i].startedAt = node, time.Now()
 	p.addWorker(pid, i)
 	p.list.set(i, pid)
 	p.tell(self, Moved{p.cfg.name, i, old, pid, why})
@@ -239,6 +252,10 @@ func (p *PoolServer) Info(self *banyan.Self, m any) error {
 		return p.exited(self, m.From, m.Reason)
 	case banyan.Down:
 		delete(p.followers, m.Monitor)
+	case backoffOver:
+		if err := p.start(self, m.slot, "it was restarted after its backoff"); err != nil {
+			return p.failed(self, m.slot, err)
+		}
 	case retry:
 		return p.restart(self, m.slot, "", "its restart is tried again")
 	case NodesChanged, banyan.NodeUp, banyan.NodeDown, banyan.NodeDraining, lookNow:
@@ -296,6 +313,10 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 		}
 	}
 	p.slots[i] = slot{pid: pid, why: why}
+	if p.cfg.backoff != nil {
+		p.restartLater(self, i, time.Since(p.delays[i].startedAt))
+		return nil
+	}
 	return p.restart(self, i, pid.Node, why)
 }
 
@@ -341,7 +362,7 @@ func (p *PoolServer) replaceable(node banyan.Atom) bool {
 
 // failed has a start tried again a little later. If a constructor failed each try counts as a restart, as in a
 // supervisor. If no node was fit, or none could be reached, the slot waits for one: that is no crash, however long it
-// takes.
+// takes. With Backoff, a try after a failed constructor waits for that, and is not counted.
 func (p *PoolServer) failed(self *banyan.Self, i int, err error) error {
 	if self.Ending() {
 		return banyan.ErrShutdown
@@ -356,6 +377,10 @@ func (p *PoolServer) failed(self *banyan.Self, i int, err error) error {
 	}
 	logqueue.Of(self.Node()).Error("worker not started", "pool", p.cfg.name, "slot", i, "error", err.Error())
 	p.slots[i] = slot{why: err.Error()}
+	if p.cfg.backoff != nil {
+		p.restartLater(self, i, 0)
+		return nil
+	}
 	self.SendAfter(badFor, retry{i})
 	return nil
 }

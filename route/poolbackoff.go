@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package route
+
+import (
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/restart"
+)
+
+// Backoff delays the restarts of workers that fail while a dependency is down, as supervisor.Backoff does for a child.
+// Each slot has its own delay. It begins at first, and doubles with each exit or failed start, up to longest. Up to a
+// fifth is added at random. It begins at first again once the worker has run for longest.
+//
+// These restarts do not count toward the Intensity, so they neither stop the pool nor set a node aside. A worker that is
+// lost with its node is replaced at once. The first start is not retried: if it fails, so does the start of the pool.
+func Backoff(first, longest time.Duration) PoolOption {
+	return poolOption(func(c *poolConfig) { c.backoff = &restart.Backoff{First: first, Longest: longest} })
+}
+
+// slotDelay is the state of a slot's backoff. It outlives the slot's workers.
+type slotDelay struct {
+	last      time.Duration // 0 before the first restart
+	node      banyan.Atom   // of the latest worker
+	startedAt time.Time     // of the latest worker
+}
+
+// backoffOver is the pool's timer for a slot. Nothing else starts a slot that waits for it.
+type backoffOver struct{ slot int }
+
+// restartLater starts the worker of an empty slot after its backoff. uptime is 0 after a failed start.
+func (p *PoolServer) restartLater(self *banyan.Self, i int, uptime time.Duration) {
+	delay := &p.delays[i]
+	delay.last = p.cfg.backoff.Next(delay.last, uptime)
+	wait := restart.Jitter(delay.last)
+	p.slots[i].due = time.Now().Add(wait)
+	self.SendAfter(wait, backoffOver{i})
+}
+
+// nextMove is planner.move, except that a slot in backoff keeps its place on its node. Otherwise the pool would give up
+// working workers to fill that place.
+func (p *PoolServer) nextMove(bad map[banyan.Atom]string) (from, to banyan.Atom, why string, ok bool) {
+	reserved := map[banyan.Atom]int{}
+	for i, s := range p.slots {
+		if !s.due.IsZero() {
+			reserved[p.delays[i].node]++
+		}
+	}
+	nodes, count := p.cfg.nodes.List(), p.count()
+	for {
+		from, to, why, ok = p.cfg.plan.move(nodes, count, bad)
+		if !ok || reserved[to] == 0 {
+			return from, to, why, ok && p.perNode[from] > 0
+		}
+		reserved[to]--
+		count[to]++
+	}
+}
