@@ -3,6 +3,7 @@
 package supervisor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -22,17 +23,22 @@ func StartChild(ctx context.Context, to banyan.Dest[*Server], s Spec, opts ...ba
 }
 
 // TerminateChild stops a child, or calls off the tries to restart it. It stays in the list, stopped, unless it is
-// temporary. A supervisor restarts it only with its group. Children of a Dynamic one are stopped by TerminatePID.
+// temporary. A supervisor restarts it only with its group.
 //
-// It takes as long as the child: mind the call's time-out, after which the child is stopped all the same.
+// Use TerminatePID under a Dynamic supervisor. There, TerminateChild scans the list, and finds a child only if it has a
+// Backoff or is being restarted, and no other such child has its id.
+//
+// It waits until the child has stopped, which the child's Shutdown bounds. The node's default timeout does not apply. A
+// deadline of ctx or a Timeout in opts does, and a child that is already stopping then continues to stop.
 func TerminateChild(ctx context.Context, to banyan.Dest[*Server], id string, opts ...banyan.CallOption) error {
-	_, err := banyan.Call(ctx, to, terminateChild{id}, opts...)
+	_, err := banyan.Call(ctx, to, terminateChild{id}, untilStopped(ctx, opts)...)
 	return err
 }
 
-// TerminatePID is TerminateChild for a child known by its pid.
+// TerminatePID is TerminateChild for a child known by its pid. A child that has been restarted, or waits for that, is
+// also known by its first pid and by the last eight that it had.
 func TerminatePID(ctx context.Context, to banyan.Dest[*Server], pid banyan.PID, opts ...banyan.CallOption) error {
-	_, err := banyan.Call(ctx, to, terminatePID{pid}, opts...)
+	_, err := banyan.Call(ctx, to, terminatePID{pid}, untilStopped(ctx, opts)...)
 	return err
 }
 
@@ -58,11 +64,20 @@ func Count(ctx context.Context, to banyan.Dest[*Server], opts ...banyan.CallOpti
 	return banyan.Call(ctx, to, countChildren{}, opts...)
 }
 
-// Stop stops all children in reverse order and then the supervisor, which ends with the reason (nil is normal). Like
-// any call, it times out after 5 s unless ctx or opts say otherwise. The stop then continues.
+// Stop stops all children in reverse order and then the supervisor, which ends with the reason (nil is normal). It
+// waits for that like TerminateChild.
 func Stop(ctx context.Context, to banyan.Dest[*Server], reason error, opts ...banyan.CallOption) error {
-	_, err := banyan.Call(ctx, to, stop{reason}, opts...)
+	_, err := banyan.Call(ctx, to, stop{reason}, untilStopped(ctx, opts)...)
 	return err
+}
+
+// untilStopped replaces the node's default timeout for a call that waits for children to stop. No fixed time would do:
+// the call may be queued behind the stop of another child.
+func untilStopped(ctx context.Context, opts []banyan.CallOption) []banyan.CallOption {
+	if _, bounded := ctx.Deadline(); bounded {
+		return opts
+	}
+	return append(slices.Clip(opts), banyan.Timeout(forever)) // an earlier Timeout takes precedence
 }
 
 // ChildInfo is what Which tells of one child.
@@ -74,6 +89,8 @@ type ChildInfo struct {
 	Significant bool
 	Restarting  bool   // its restart has failed and is retried, or waits for its Backoff
 	Restarts    uint64 // how often it was restarted, tries included
+	// LastPID is the pid that the child had before its latest or pending restart, or zero. TerminatePID accepts it.
+	LastPID banyan.PID
 }
 
 // Running reports whether the child runs.
@@ -114,7 +131,7 @@ func (m terminateChild) Call(s *Server, self *banyan.Self) (banyan.Atom, error) 
 }
 
 func (m terminatePID) Call(s *Server, self *banyan.Self) (banyan.Atom, error) {
-	c := s.byPID[m.PID]
+	c := cmp.Or(s.byPID[m.PID], s.byOldPID[m.PID])
 	if c == nil {
 		return "", fmt.Errorf("child %s: %w", m.PID, ErrNotFound)
 	}
@@ -162,7 +179,7 @@ func (s *Server) children(most int) []ChildInfo {
 		}
 		list = append(list, ChildInfo{
 			ID: c.spec.ID, PID: c.pid, Kind: c.spec.Kind, Restart: c.spec.Restart, Significant: c.spec.Significant,
-			Restarting: st == restart.Restarting, Restarts: c.seen.Restarts.Load(),
+			Restarting: st == restart.Restarting, Restarts: c.seen.Restarts.Load(), LastPID: c.lastPID(),
 		})
 	}
 	return list
@@ -191,7 +208,7 @@ func (s *Server) find(id string) (*child, error) {
 		return c, nil
 	}
 	if s.dynamic() {
-		return nil, fmt.Errorf("child %q: %w: children of a dynamic supervisor are known by their pid", id, ErrNotFound)
+		return s.findDynamic(id)
 	}
 	return nil, fmt.Errorf("child %q: %w", id, ErrNotFound)
 }
@@ -199,6 +216,7 @@ func (s *Server) find(id string) (*child, error) {
 // terminate stops a child, or the tries to restart it.
 func (s *Server) terminate(self *banyan.Self, c *child) {
 	running := !c.pid.IsZero()
+	s.dropOldPIDs(c)
 	if s.core.Terminated(c) {
 		s.forget(c)
 	}

@@ -20,13 +20,14 @@ import (
 
 // Server is the state of a running supervisor: see Ref. All of it belongs to the supervisor's process.
 type Server struct {
-	name   string
-	core   *restart.Core[*child]
-	byID   map[string]*child // not of a Dynamic one
-	byPID  map[banyan.PID]*child
-	parent banyan.PID
-	log    *slog.Logger
-	began  time.Time
+	name     string
+	core     *restart.Core[*child]
+	byID     map[string]*child // not of a Dynamic one
+	byPID    map[banyan.PID]*child
+	byOldPID map[banyan.PID]*child // see child.oldPIDs
+	parent   banyan.PID
+	log      *slog.Logger
+	began    time.Time
 
 	restarted string // the child that caused the last restart
 	checking  bool   // a checkIntensity is on its way
@@ -45,6 +46,9 @@ type child struct {
 	// group is the children that start, in order, when a restart of this one has waited for a name or for its backoff.
 	group   []*child
 	retries uint64 // the number of the latest retry; earlier ones are obsolete
+
+	// oldPIDs are the first and the latest processes that a restart has replaced, or is about to, oldest first.
+	oldPIDs []banyan.PID
 
 	startedAt time.Duration
 	delay     time.Duration // the latest of its backoff
@@ -158,6 +162,7 @@ func (c *child) launch(self *banyan.Self) (pid banyan.PID, err error) {
 
 // forget drops a child that has left the list.
 func (s *Server) forget(c *child) {
+	s.dropOldPIDs(c)
 	if s.byID[c.spec.ID] == c {
 		delete(s.byID, c.spec.ID)
 	}
@@ -216,6 +221,7 @@ func (s *Server) exited(self *banyan.Self, c *child, reason error) error {
 
 // lost: the node of a child is, and the child is not to be restarted for that.
 func (s *Server) lost(self *banyan.Self, c *child, e *ended) error {
+	s.dropOldPIDs(c)
 	if s.core.Terminated(c) {
 		s.forget(c)
 	}
@@ -233,6 +239,7 @@ func (s *Server) lost(self *banyan.Self, c *child, e *ended) error {
 func (s *Server) follow(self *banyan.Self, c *child, d restart.Decision[*child], e *ended) error {
 	switch d.Outcome {
 	case restart.Stays:
+		s.dropOldPIDs(c)
 		s.logEnd(e, "not restarted: it stays in the list")
 	case restart.Removed:
 		s.forget(c)
@@ -250,6 +257,12 @@ func (s *Server) follow(self *banyan.Self, c *child, d restart.Decision[*child],
 		s.stop(self, d.Stop)
 		return banyan.Shutdown(fmt.Errorf("supervisor %q, child %q: %w", s.name, c.spec.ID, ErrIntensity))
 	case restart.Restart:
+		if e != nil {
+			s.keepOldPID(c, e.pid)
+		}
+		for _, o := range d.Stop {
+			s.keepOldPID(o, o.pid)
+		}
 		if !s.stop(self, d.Stop) {
 			return banyan.ErrKilled // as it is, so nothing is started any more
 		}
