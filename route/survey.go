@@ -24,7 +24,7 @@ func (r *Router[S]) survey(
 	if deadline, ok := a.Deadline(); ok {
 		left = time.Until(deadline)
 	}
-	run := &surveyRun{node: r.node, begin: r.begin, mu: &r.mu, survey: r.group.Survey(r.now(), guess, req, left)}
+	run := &surveyRun{node: r.node, begin: r.begin, mu: &r.mu, survey: r.group.Survey(r.now(), guess, left)}
 	if t := run.finish(ctx); t != nil {
 		return t, nil
 	}

@@ -63,6 +63,7 @@ type Group[K comparable] struct {
 	trickle time.Duration
 	tokens  []*Target[K] // believed to be idle, the latest last
 	scratch []*Target[K]
+	offered []*Target[K]     // those among which the latest Pick chose; valid until the next call
 	peers   map[string]*peer // by node; only of those that a survey has included
 
 	medianFor int // so many more choices
@@ -129,6 +130,7 @@ type Request[K comparable] struct {
 func (g *Group[K]) Pick(now time.Duration, r Request[K]) (*Target[K], bool) {
 	for range len(g.all) + 1 {
 		in := g.eligible(now, r)
+		g.offered = in
 		if t := g.trickled(now, in, r); t != nil {
 			return t, true
 		}

@@ -12,6 +12,8 @@ const (
 	firstTimeout = 5 * time.Millisecond
 	// schedulingDelay allows for the time that goroutines take to wake up.
 	schedulingDelay = time.Millisecond
+	// handoverDelay is how long a handler can occupy the reader of a connection before another goroutine takes over.
+	handoverDelay = 2 * time.Millisecond
 	// remeasureAfter is how often a node that is distant or overdue is asked. No call waits for these answers.
 	remeasureAfter = time.Second
 )
@@ -73,7 +75,7 @@ func (p *peer) timeout(typical time.Duration) time.Duration {
 	if !p.measured {
 		return min(firstTimeout, typical/4)
 	}
-	return min(4*p.rtt+2*schedulingDelay, typical/4)
+	return min(4*p.rtt+schedulingDelay+handoverDelay, typical/4)
 }
 
 // hold is how long a call may take to follow its claim.

@@ -30,6 +30,8 @@ const (
 	deepQueue = 4
 	// overdueLoad is added to the estimate for the targets of an overdue node. It then grows by one per typical call.
 	overdueLoad = 2
+	// busyCalls is for how many typical calls a target that was busy is a worse guess.
+	busyCalls = 8
 
 	maxRounds      = 6
 	maxSurveyNodes = 8
@@ -107,20 +109,38 @@ type Question[K comparable] struct {
 	sent  time.Duration
 }
 
-// Survey begins a survey among the guess and a sample of the other eligible targets. left is the time until the
-// deadline of the call. The caller must call Finish.
-func (g *Group[K]) Survey(now time.Duration, guess *Target[K], r Request[K], left time.Duration) *Survey[K] {
+// Survey begins a survey among the guess, which Pick has just returned, and a sample of the targets that Pick
+// considered. left is the time until the deadline of the call. The caller must call Finish.
+func (g *Group[K]) Survey(now time.Duration, guess *Target[K], left time.Duration) *Survey[K] {
 	s := &Survey[K]{g: g, typical: g.typicalCall()}
 	s.until = now + min(s.typical/2, left/4)
 	s.add(guess)
 	s.prefer(s.nodes[0].candidates[0])
-	in := g.eligible(now, r)
-	for _, i := range g.rand.Perm(len(in)) {
-		if in[i] != guess {
-			s.add(in[i])
+	for _, i := range g.rand.Perm(len(g.offered)) {
+		if t := g.offered[i]; t != guess {
+			s.add(t)
 		}
 	}
+	s.improveGuess(now)
 	return s
+}
+
+// improveGuess replaces a guess that was busy at a recent survey with an equal one that was not. A right guess saves a
+// round trip.
+func (s *Survey[K]) improveGuess(now time.Duration) {
+	guess := s.best
+	if guess.busyUntil <= now {
+		return
+	}
+	score := guess.queue(now) / guess.weight() // its queue includes this survey
+	for _, n := range s.nodes {
+		for _, c := range n.candidates {
+			if n.measured && s.askable(now, n) && c.busyUntil <= now && (c.queue(now)+1)/c.weight() <= score {
+				s.prefer(c)
+				return
+			}
+		}
+	}
 }
 
 func (s *Survey[K]) add(t *Target[K]) {
@@ -232,7 +252,7 @@ func (s *Survey[K]) Unable(q *Question[K]) {
 // Answer records the answer to a question, also after Finish. A negative load means that the target is gone.
 func (s *Survey[K]) Answer(now time.Duration, q *Question[K], loads []int) {
 	q.node.answered(now - q.sent)
-	if s.chosen || len(loads) != len(q.about) {
+	if len(loads) != len(q.about) {
 		return
 	}
 	for i, c := range q.about {
@@ -240,8 +260,12 @@ func (s *Survey[K]) Answer(now time.Duration, q *Question[K], loads []int) {
 		if loads[i] < 0 {
 			c.load = lastResort
 		}
+		c.busyUntil = 0
+		if c.load > float64(c.out) {
+			c.busyUntil = now + busyCalls*s.typical
+		}
 	}
-	if q.round != s.round {
+	if s.chosen || q.round != s.round {
 		return
 	}
 	s.waiting--

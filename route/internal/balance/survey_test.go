@@ -17,7 +17,7 @@ func surveyOf(nodes int) (*Group[int], *Survey[int]) {
 	}
 	g.Set(0, members)
 	guess, _ := g.Pick(0, Request[int]{})
-	return g, g.Survey(0, guess, Request[int]{}, time.Hour)
+	return g, g.Survey(0, guess, time.Hour)
 }
 
 // An Erlang node, or one of an earlier release, cannot be asked.

@@ -22,7 +22,8 @@ type Target[K comparable] struct {
 	closed time.Duration // when it was closed last
 	gen    uint64        // the last Set that had it
 
-	claims         int // surveys that are about to choose it
+	claims         int           // surveys that are about to choose it
+	busyUntil      time.Duration // until when a survey's answer that it was busy with other senders counts
 	out            int
 	oldest, newest *Ticket[K]
 	heard          time.Duration // when it last answered anything
