@@ -49,7 +49,7 @@ func (loadQuery) Cast(*kernel, *Self) error { return nil }
 func (loadReply) Cast(*kernel, *Self) error { return nil }
 
 // AskLoad asks a node for the number of messages that each of its servers is handling or has yet to handle. It claims
-// pids[0] for hold if that number is at most limit. It never connects or blocks, and reports false if the node cannot be
+// pids[0] for hold if that number is at most limit. It never connects or blocks. It returns false if node cannot be
 // asked now.
 //
 // answer is called at most once, and must not block. If node is n, it is called before AskLoad returns.

@@ -53,7 +53,7 @@
 // # Not guaranteed
 //
 // A router estimates load from its own messages, and from the queue length and service time that replies report. Erlang
-// servers do not report these. [LeastLoaded] also asks the targets' nodes before long calls, but a target can become busy
+// servers do not report these. [LeastLoaded] also asks the targets' nodes before long calls, but a target can get busy
 // between the answer and the call.
 //
 // A pool runs on one node and exits with it, as do its workers; something else must start it on another node. After a

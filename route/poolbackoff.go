@@ -13,7 +13,7 @@ import (
 // Each slot has its own delay. It begins at first, and doubles with each exit or failed start, up to longest. Up to a
 // fifth is added at random. It begins at first again once the worker has run for longest.
 //
-// These restarts do not count toward the Intensity, so they neither stop the pool nor set a node aside. A worker that is
+// These restarts do not count toward Intensity, so they neither stop the pool nor set a node aside. A worker that is
 // lost with its node is replaced at once. The first start is not retried: if it fails, so does the start of the pool.
 func Backoff(first, longest time.Duration) PoolOption {
 	return poolOption(func(c *poolConfig) { c.backoff = &restart.Backoff{First: first, Longest: longest} })

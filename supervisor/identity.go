@@ -43,7 +43,7 @@ func (c *child) lastPID() banyan.PID {
 	return c.oldPIDs[len(c.oldPIDs)-1]
 }
 
-// findDynamic finds a child of a Dynamic supervisor that may be without a pid. One with a Backoff is also found while it
+// findDynamic finds a child of a Dynamic supervisor that may have no pid. One with a Backoff is also found while it
 // runs, so that the result does not depend on the moment of the call.
 func (s *Server) findDynamic(id string) (*child, error) {
 	var found *child

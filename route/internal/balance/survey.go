@@ -11,7 +11,7 @@ import (
 // A router sees only its own calls, and the reports in their replies are out of date by the next call. For long calls,
 // LeastLoaded therefore asks the nodes. Two kinds of round alternate until a node grants a claim:
 //
-//  1. Claim the best guess if it is idle, and ask the other nodes for their loads. The round is settled once the claim is
+//  1. Claim the best guess if it is idle, and ask the other nodes for loads. The round is settled once the claim is
 //     granted, or it is refused and another target is idle, or all have answered.
 //  2. Claim the least loaded target, unless it has become busier than the runner-up.
 //
@@ -286,7 +286,7 @@ func (s *Survey[K]) Settled() bool {
 // Timeout is how much longer to wait for the round to be settled.
 func (s *Survey[K]) Timeout(now time.Duration) time.Duration { return min(s.timeout, s.until) - now }
 
-// rank prefers the least loaded candidate, and returns the score of the runner-up. Chance decides between equals, but an
+// rank prefers the least loaded candidate, and returns the score of the runner-up. Chance breaks ties, but an
 // answer beats an estimate.
 func (s *Survey[K]) rank(now time.Duration) (runnerUp float64) {
 	s.prefer(nil)
