@@ -63,6 +63,8 @@ type Group[K comparable] struct {
 	trickle time.Duration
 	tokens  []*Target[K] // believed to be idle, the latest last
 	scratch []*Target[K]
+	offered []*Target[K]     // those among which the latest Pick chose; valid until the next call
+	peers   map[string]*peer // by node; only of those that a survey has included
 
 	medianFor int // so many more choices
 	medianNow float64
@@ -109,6 +111,7 @@ func (g *Group[K]) Set(now time.Duration, members []Member[K]) {
 			delete(g.byID, id)
 		}
 	}
+	g.prunePeers()
 	g.dirty = true
 }
 
@@ -127,6 +130,7 @@ type Request[K comparable] struct {
 func (g *Group[K]) Pick(now time.Duration, r Request[K]) (*Target[K], bool) {
 	for range len(g.all) + 1 {
 		in := g.eligible(now, r)
+		g.offered = in
 		if t := g.trickled(now, in, r); t != nil {
 			return t, true
 		}
