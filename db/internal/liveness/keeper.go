@@ -112,7 +112,10 @@ func New(cfg Config) (*Keeper, error) {
 		k.proof = newProof(cfg.Dir)
 	}
 	k.ctx, k.cancel = context.WithCancel(context.Background())
-	k.writes = newWrites(k.ctx, cfg.Log)
+	k.writes = newWrites(k.ctx, func(decision string, err error) {
+		k.logProblem(slog.LevelWarn, "db: writing a lease decision failed, retrying if still needed",
+			"decision", decision, "error", err)
+	})
 	return k, nil
 }
 
@@ -142,7 +145,7 @@ func (k *Keeper) heartbeat() {
 			k.lapse()
 		}
 		switch {
-		case over && !told:
+		case over && !told && k.hasNames():
 			told = true
 			k.logExpiry()
 		case told && k.Valid(k.term.Load()):
@@ -154,6 +157,18 @@ func (k *Keeper) heartbeat() {
 		}
 		t.Reset(every)
 	}
+}
+
+// hasNames reports whether the node uses names. Every member has a lease, because its heartbeats also detect failures
+// for Raft. Without names, the loss of the lease has no effect on the program, and is not logged as a problem.
+func (k *Keeper) hasNames() bool { return k.lapses.Load() != nil }
+
+// logProblem logs a problem with leases at level if the node uses names, and otherwise at debug level.
+func (k *Keeper) logProblem(level slog.Level, message string, args ...any) { //lint:any as slog.Logger.Log
+	if !k.hasNames() {
+		level = slog.LevelDebug
+	}
+	k.cfg.Log.Log(context.Background(), level, message, args...)
 }
 
 func (k *Keeper) logExpiry() {

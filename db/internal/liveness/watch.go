@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
 )
@@ -80,7 +81,8 @@ func (k *Keeper) declaredDown(page *Page) {
 	if mine == nil || !page.Over(*mine) {
 		return
 	}
-	k.cfg.Log.Error("db: this node was declared down, and has lost its leases", "incarnation", mine.Inc, "why", page.Rows[mine.Node].Why)
+	k.logProblem(slog.LevelError, "db: this node was declared down, and has lost its leases",
+		"incarnation", mine.Inc, "why", page.Rows[mine.Node].Why)
 	k.life.Store(nil)
 	k.do(func(now lease.Time) { k.core.Hold(now, lease.Life{}) })
 }
@@ -119,7 +121,7 @@ func (k *Keeper) live() {
 				k.life.Store(&life)
 				k.do(func(now lease.Time) { k.core.Hold(now, life) })
 			case errors.Is(err, ErrBehind): // for a moment
-			case k.ctx.Err() == nil && err.Error() != said:
+			case k.ctx.Err() == nil && err.Error() != said && k.hasNames():
 				said = err.Error()
 				k.cfg.Log.Warn("db: no lease yet, retrying", "error", err)
 			}

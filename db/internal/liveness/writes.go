@@ -4,7 +4,6 @@ package liveness
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"time"
 )
@@ -16,9 +15,9 @@ const (
 
 // writes are decisions on their way into the book, each of them once at a time.
 type writes struct {
-	ctx  context.Context
-	log  *slog.Logger
-	work sync.WaitGroup
+	ctx    context.Context
+	failed func(decision string, err error)
+	work   sync.WaitGroup
 
 	mu    sync.Mutex
 	ended bool
@@ -26,8 +25,8 @@ type writes struct {
 	said  map[string]bool // what was logged as not written
 }
 
-func newWrites(ctx context.Context, log *slog.Logger) *writes {
-	return &writes{ctx: ctx, log: log, doing: map[string]bool{}, said: map[string]bool{}}
+func newWrites(ctx context.Context, failed func(decision string, err error)) *writes {
+	return &writes{ctx: ctx, failed: failed, doing: map[string]bool{}, said: map[string]bool{}}
 }
 
 // begin starts to write a decision, unless it is being written already, or nothing is to be begun any more.
@@ -49,7 +48,7 @@ func (w *writes) begin(what string, write func(ctx context.Context) error) {
 			delete(w.said, what)
 		} else if w.ctx.Err() == nil && !w.said[what] && len(w.said) < maxSaid {
 			w.said[what] = true
-			w.log.Warn("db: writing a lease decision failed, retrying if still needed", "decision", what, "error", err)
+			w.failed(what, err)
 		}
 	})
 }
