@@ -130,6 +130,9 @@ func (o *outgoing) callVia(ctx context.Context, opts []CallOption) (parcel, erro
 		if s := turn.StamperOf(o.dest); s != nil {
 			return o.callStamped(ctx, n, s, opts, until)
 		}
+		if o.wantsTiming(n) {
+			defer o.recordLatency(n, time.Now())
+		}
 	}
 	return o.callAttempts(ctx, n, opts, until, nil)
 }

@@ -20,7 +20,7 @@ type Operation string
 
 // The operations, with the meaning of their labels.
 const (
-	Call   Operation = "call"    // Name is a kind or a singleton, Detail the type of the message
+	Call   Operation = "call"    // Name is a kind, a singleton or a server's type, Detail the type of the message
 	Commit Operation = "commit"  // Name is a kind or a singleton
 	WakeUp Operation = "wake-up" // Name is a kind
 	HTTP   Operation = "http"    // Name is the pattern of a route
@@ -54,6 +54,9 @@ func Of(node nodelocal.Node) *Recorder { return nodelocal.Get[*Recorder](node) }
 // Recorder holds the histograms of one node. It records nothing until Enable is called, so a program without a reader
 // does not pay for the clock. The zero value is ready, and all methods are safe for concurrent use.
 type Recorder struct {
+	// Plain has the calls to ordinary servers, by the types of the server and the message. Enable does not affect it.
+	Plain OnDemand
+
 	enabled    atomic.Bool
 	histograms atomic.Pointer[map[Labels]*histogram] // replaced under mu, never changed
 

@@ -44,6 +44,12 @@ type Report struct {
 	Period time.Duration
 }
 
+// Reports are the reports of several nodes.
+type Reports struct {
+	Nodes  []Report
+	Silent []string // nodes that did not answer, or run an older build
+}
+
 // Total is the sum of one histogram over several nodes.
 type Total struct {
 	Series
