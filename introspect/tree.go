@@ -59,7 +59,7 @@ const (
 
 // supervising are the types of processes that have children, and what those are called that have no name.
 var supervising = map[string]string{"*supervisor.Server": "supervisor", "*route.PoolServer": "pool",
-	"*place.agentServer": "distributed trees", "*place.keeper": "local children"}
+	"*place.agentServer": "distributed trees", "*place.keeper": "local children", "*roster.agent": "roster"}
 
 // Trees asks for the supervision trees of a node, or of all if it is "".
 func (v View) Trees(ctx context.Context, node banyan.Atom) ([]Tree, error) {
