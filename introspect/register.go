@@ -28,6 +28,8 @@ func init() {
 	banyan.RegisterCall[routersQuery]("")
 	banyan.RegisterCall[nodeActQuery]("")
 	banyan.RegisterCall[noteQuery]("")
+	banyan.RegisterCall[latencyQuery]("")
+	banyan.RegisterCall[registeredQuery]("")
 	banyan.RegisterType[Histories]()
 	banyan.RegisterType[History]()
 	banyan.RegisterType[sysmon.History]()

@@ -15,6 +15,7 @@ import (
 
 // View looks at a cluster through one of its nodes.
 type View struct {
+	grant
 	via  []banyan.Atom
 	last *atomic.Int32 // of via, the one that answered last
 	next *atomic.Int32 // and the one that is asked first
@@ -26,7 +27,7 @@ func Through(nodes ...banyan.Atom) View {
 	if len(nodes) == 0 {
 		nodes = []banyan.Atom{""}
 	}
-	return View{nodes, new(atomic.Int32), new(atomic.Int32)}
+	return View{via: nodes, last: new(atomic.Int32), next: new(atomic.Int32)}
 }
 
 // Via is the node that is asked: the one that answered last. "" is the own one.

@@ -230,7 +230,7 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 	if o.opts.Storage == nil {
 		return c, nil
 	}
-	if placed, err := o.opts.Storage.Placements(ctx, o.view.Via()); err == nil { // without it the rest is worth more
+	if placed, err := o.opts.Storage.Placements(ctx, o.nodeWith(placeFeature)); err == nil { // without it the rest is worth more
 		if n := len(slices.DeleteFunc(placed, func(p introspect.Placement) bool { return p.Node != want.Node })); n > 0 {
 			c.Consequence = append(c.Consequence, fmt.Sprintf("%d placed %s there: other nodes take over.", n, plural(n, "process runs", "processes run")))
 		}
@@ -249,7 +249,7 @@ func (o *Observer) confirmMove(ctx context.Context, want deed) (any, error) {
 		return nil, errNoDeed
 	}
 	var err error
-	c.Choices, err = o.opts.Storage.Candidates(ctx, o.view.Via(), want.Placed)
+	c.Choices, err = o.opts.Storage.Candidates(ctx, o.nodeWith(placeFeature), want.Placed)
 	if err != nil {
 		return nil, trouble{What: "Cannot move this process", Why: reason(err), Link: "groups", Text: "See all placed processes"}
 	}

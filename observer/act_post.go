@@ -31,6 +31,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
 		return
 	}
+	o.refreshFeatures()
 	timeout := patience
 	if d.Bulk() {
 		timeout = bulkTime + patience
@@ -75,7 +76,7 @@ func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
 		}
 		text := fmt.Sprintf("move of %s to %s by %s", d.Placed, d.Node, v.name)
 		return o.logged(ctx, d.Placed, text, func() error {
-			return o.opts.Storage.Move(ctx, o.view.Via(), d.Placed, d.Node)
+			return o.opts.Storage.Move(ctx, o.nodeWith(placeFeature), d.Placed, d.Node)
 		})
 	case d.Node != "":
 		return o.view.ActOnNode(ctx, d.Node, d.Do, v.name)

@@ -10,6 +10,8 @@
 // server and refresh automatically. They work without JavaScript and load no external resources. Every page has its own
 // URL; add ?format=json to get its data as JSON.
 //
+// The menu lists the pages of the database, entities, jobs and workflows only if a node uses them.
+//
 // # Access control
 //
 // A [Viewer] sees nodes, processes and alarms, including the reasons and stacks of crashes. An [Inspector] also sees
@@ -31,5 +33,5 @@
 // # Costs
 //
 // The observer queries nothing while no page is open. An open page is rendered every two seconds, once for all of its
-// viewers.
+// viewers. The nodes time calls to ordinary servers only while the latency page is open, and for a minute afterwards.
 package observer

@@ -68,10 +68,12 @@ const (
 )
 
 var errNoEntities = trouble{What: "Entities are not available",
-	Why: "Set Options.Storage to storage.New(node), from package introspect/storage."}
+	Why: "This page is for programs that use package place. If yours does: " + setStorage}
+
+const setStorage = "set Options.Storage to storage.New(node), from package introspect/storage."
 
 // via is the node that the entity pages ask.
-func (o *Observer) via() string { return string(o.view.Via()) }
+func (o *Observer) via() string { return string(o.nodeWith(placeFeature)) }
 
 func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
 	s, ok := o.opts.Storage.(introspect.EntityStorage)
@@ -79,11 +81,11 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 		return nil, errNoEntities
 	}
 	var v entitiesPage
-	list, silent, err := s.AllEntities(ctx, o.view.Via(), 0)
+	list, silent, err := s.AllEntities(ctx, o.nodeWith(placeFeature), 0)
 	if err == nil && who.role >= Inspector {
 		v.HotSkipped = !q.Has("hot") && mostRunning(list) > maxAutoHot
 		if !v.HotSkipped {
-			list, silent, err = s.AllEntities(ctx, o.view.Via(), maxHotKeys)
+			list, silent, err = s.AllEntities(ctx, o.nodeWith(placeFeature), maxHotKeys)
 		}
 	}
 	if err != nil {
@@ -154,7 +156,7 @@ func (o *Observer) countDeadLetters(ctx context.Context, kinds []introspect.Enti
 	if !ok {
 		return -1, false, errNoEntities
 	}
-	nodes := []banyan.Atom{cmp.Or(o.view.Via(), o.node.Name())}
+	nodes := []banyan.Atom{cmp.Or(o.nodeWith(placeFeature), o.node.Name())}
 	for _, k := range kinds {
 		nodes = append(nodes, k.Node)
 	}

@@ -78,7 +78,7 @@ func (o *Observer) jobNodes(ctx context.Context) (nodes []string, _ error) {
 	names, err := o.view.Names(ctx)
 	for _, name := range names {
 		nodes = append(nodes, string(name))
-		if name == o.view.Via() {
+		if name == o.nodeWith(placeFeature) {
 			nodes[0], nodes[len(nodes)-1] = string(name), nodes[0]
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
@@ -125,7 +126,7 @@ func loadNode(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 				Unsafe []string
 				Asked  bool
 			}{Node: n}
-			if o.opts.Storage != nil && n.Silent == "" {
+			if o.storageHas(databaseFeature) && n.Silent == "" {
 				v.Unsafe, err = o.opts.Storage.Unsafe(ctx, name)
 				v.Unsafe, v.Asked = append(introspect.Absent(nodes, name), v.Unsafe...), err == nil
 			}
@@ -286,17 +287,23 @@ type databasePage struct {
 	Troubled []introspect.DatabaseGroup
 	Thin     int // tables that have fewer copies than they should
 	None     bool
+	NoRows   bool // rows cannot be shown, because there is no Storage
+}
+
+func (o *Observer) database(ctx context.Context) (introspect.Database, error) {
+	node := o.nodeWith(databaseFeature)
+	if o.opts.Storage != nil {
+		return o.opts.Storage.Database(ctx, node)
+	}
+	return friend.Of[introspect.View]().Database(ctx, o.node, node)
 }
 
 func loadDatabase(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
-	if o.opts.Storage == nil {
-		return databasePage{None: true}, nil
-	}
-	d, err := o.opts.Storage.Database(ctx, o.view.Via())
+	d, err := o.database(ctx)
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return databasePage{None: true}, nil
 	}
-	v := databasePage{Database: d}
+	v := databasePage{Database: d, NoRows: o.opts.Storage == nil}
 	for _, g := range d.Groups {
 		if g.Trouble() != "" {
 			v.Troubled = append(v.Troubled, g)
@@ -390,16 +397,16 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 		v.Routers, err = o.view.Routers(ctx, "")
 		return v.Routers.Silent, err
 	})
-	if o.opts.Storage != nil {
+	if o.storageHas(placeFeature) {
 		part("Placed processes", func() ([]introspect.Failure, error) {
-			list, err := o.opts.Storage.Placements(ctx, o.view.Via())
+			list, err := o.opts.Storage.Placements(ctx, o.nodeWith(placeFeature))
 			v.Placements, v.Placed = folded(list), err == nil
 			return nil, err
 		})
 	}
 	if s, ok := o.opts.Storage.(introspect.EntityStorage); ok {
 		part("Entities", func() (_ []introspect.Failure, err error) {
-			v.Entities, _, err = s.AllEntities(ctx, o.view.Via(), 0) // the pools name the nodes that are silent
+			v.Entities, _, err = s.AllEntities(ctx, o.nodeWith(placeFeature), 0) // the pools name the nodes that are silent
 			return nil, err
 		})
 	}

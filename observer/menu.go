@@ -10,9 +10,9 @@ var menuLayout = []struct {
 	paths []string
 }{
 	{"", []string{"", "events", "logs"}},
-	{"Service", []string{"entities", jobsPath, runsPath, "latency"}},
+	{"Service", []string{"entities", jobsPath, runsPath}},
 	{"Runtime", []string{"processes", "tree", "tables", "groups"}},
-	{"Cluster", []string{"map", "load", "database"}},
+	{"Cluster", []string{"map", "load", "latency", "database"}},
 }
 
 // menuParents maps the path of a detail page to the menu entry that is marked while it is shown.
@@ -49,13 +49,15 @@ func (o *Observer) menuOf(all []page) (menu []menuGroup) {
 	return menu
 }
 
-// hasSourceFor reports whether the options provide the data of a page.
+// hasSourceFor reports whether the cluster and the options provide the data of a page.
 func (o *Observer) hasSourceFor(path string) bool {
 	switch path {
 	case "database":
-		return o.opts.Storage != nil
-	case "entities", jobsPath, runsPath, "latency":
-		return o.entities != nil
+		return o.showsDatabase()
+	case "entities", jobsPath:
+		return o.showsPagesOf(placeFeature)
+	case runsPath:
+		return o.showsPagesOf(workflowFeature)
 	}
 	return true
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/internal/entityview"
 )
@@ -17,13 +18,21 @@ func TestMenuGroups(t *testing.T) {
 	show := func(context.Context) (template.HTML, error) { return "", nil }
 	const runtime = "Runtime Processes Supervision Tables Names"
 	for want, options := range map[string]Options{
-		"Overview Alarms Logs " + runtime + " Cluster Network Load": {},
-		"Overview Own Alarms Logs Service Entities Jobs Workflows Latency " + runtime + " Cluster Network Load Database": {
+		"Overview Alarms Logs " + runtime + " Cluster Network Load Latency": {},
+		"Overview Own Alarms Logs Service Entities Jobs Workflows " + runtime + " Cluster Network Load Latency Database": {
 			Storage: largeStorage{Provider: entityview.Provide(largeSource{})},
 			Sheets:  []Sheet{{Path: "own", Title: "Own", Show: show}, {Path: "untitled", Show: show}},
 		},
 	} {
-		body := request(New(banyantest.Node(t), options), "GET", "/tree", here, nil).Body.String()
+		n := banyantest.Node(t)
+		if options.Storage != nil {
+			for _, name := range []feature{databaseFeature, placeFeature, workflowFeature} {
+				if _, err := banyan.SpawnState(n, &secretive{}, banyan.Name(name)); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		body := request(New(n, options), "GET", "/tree", here, nil).Body.String()
 		nav := regexp.MustCompile(`(?s)<nav.*</nav>`).FindString(body)
 		got := strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(nav, " ")), " ")
 		if got != want {

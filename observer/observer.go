@@ -27,7 +27,8 @@ type Options struct {
 	Prefix string
 	// Through are the nodes that are asked, the first one that answers. The own one by default.
 	Through []banyan.Atom
-	// Storage shows databases, placed processes and entities, see package introspect/storage.
+	// Storage shows the rows of database tables, placed processes, entities, jobs and workflows: see package
+	// introspect/storage. The status and the list of tables of a database are shown without it.
 	Storage introspect.Storage
 	// Local is what may do who comes from this machine while there are no Users: Viewer by default.
 	Local Role
@@ -63,6 +64,8 @@ type Observer struct {
 	rankings rankings
 	view     introspect.View
 	entities entityview.Source // nil unless the Storage provides one
+
+	featureCache featureCache
 }
 
 // New makes the handler for a server of one's own.

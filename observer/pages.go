@@ -95,13 +95,12 @@ func (o *Observer) routes() {
 		p := page{path: s.Path, menu: s.Title, sheet: &s, load: func(ctx context.Context, _ *Observer, _ url.Values, _ visitor) (any, error) { return s.Show(ctx) }}
 		list = slices.Insert(slices.Clone(list), 1, p) // behind the overview
 	}
-	menu := o.menuOf(list)
 	for _, p := range list {
 		at := "GET /" + p.path
 		if p.path == "" {
 			at += "{$}" // and nothing below it
 		}
-		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p, menu))))
+		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p, list))))
 	}
 	cross := http.NewCrossOriginProtection()
 	o.mux.Handle("POST /act", cross.Handler(o.guard(Operator, o.act)))
@@ -168,8 +167,9 @@ func (v visitor) May(role string) bool {
 	return v.role >= map[string]Role{"inspect": Inspector, "act": Operator}[role]
 }
 
-func (o *Observer) show(p page, menu []menuGroup) func(http.ResponseWriter, *http.Request, visitor) {
+func (o *Observer) show(p page, all []page) func(http.ResponseWriter, *http.Request, visitor) {
 	return func(w http.ResponseWriter, r *http.Request, v visitor) {
+		o.refreshFeatures()
 		q := r.URL.Query()
 		switch {
 		case q.Get("format") == "json" && p.sheet == nil:
@@ -182,7 +182,7 @@ func (o *Observer) show(p page, menu []menuGroup) func(http.ResponseWriter, *htt
 			_, _ = io.WriteString(w, string(body)) // who looks may have gone
 		default:
 			body, title, code := o.body(introspect.AtOnce(r.Context()), p, q, v)
-			o.write(w, code, frame{Title: title, Menu: menu, Path: p.path, Who: v, Live: p.pause(q), Body: body})
+			o.write(w, code, frame{Title: title, Menu: o.menuOf(all), Path: p.path, Who: v, Live: p.pause(q), Body: body})
 		}
 	}
 }

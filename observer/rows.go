@@ -21,7 +21,7 @@ func loadTables(ctx context.Context, o *Observer, q url.Values, _ visitor) (any,
 	return struct {
 		introspect.Tables
 		Database bool // its tables have a page of their own
-	}{list, o.opts.Storage != nil}, err
+	}{list, o.showsDatabase()}, err
 }
 
 // tableRows is a page of a table inside a node.
@@ -88,13 +88,13 @@ var errPlaceRows = trouble{What: "These rows need the operator role", Link: "dat
 func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	v := databaseRows{Table: q.Get("table"), From: q.Get("from")}
 	if o.opts.Storage == nil {
-		return nil, trouble{What: "The database is not available", Why: "This observer was started without Options.Storage."}
+		return nil, trouble{What: "Rows are not available", Why: "To browse the rows of a database, " + setStorage}
 	}
 	if who.role < Operator && strings.HasPrefix(v.Table, placeTables) {
 		return nil, errPlaceRows
 	}
 	var err error
-	v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.view.Via(), v.Table, v.From, maxRows)
+	v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.nodeWith(databaseFeature), v.Table, v.From, maxRows)
 	if err != nil {
 		return nil, trouble{What: "Cannot show these rows", Why: reason(err), Link: "database", Text: "See all tables"}
 	}

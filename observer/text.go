@@ -24,7 +24,8 @@ var functions = template.FuncMap{
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
 	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due, "ms": latencyText,
-	"runtone": runTone, "took": timeTaken,
+	"percentile": percentileText,
+	"runtone":    runTone, "took": timeTaken,
 }
 
 // beginning is the first part of a text that is too long for a row, as one with a stack; "" of one that is not.

@@ -27,7 +27,7 @@ func freePort(t *testing.T) string {
 }
 
 // ticketService runs examples/15-tickets until the test ends, and returns the URL of its observer. Unlike that of shop,
-// it has every page.
+// it has every page but that of workflows.
 func ticketService(t *testing.T) string {
 	t.Helper()
 	program := build(t, "examples/15-tickets")
@@ -76,8 +76,8 @@ func TestMenu(t *testing.T) {
 	for width, want := range map[int64]int{1300: 1, 400: 4} {
 		do(t, ctx, "the overview", chromedp.EmulateViewport(width, 660), chromedp.Navigate(url))
 		usable := ask[int](t, ctx, boxes+`.filter(b => b.left >= 0 && b.right <= innerWidth && b.height >= 24).length`)
-		if usable != 14 {
-			t.Errorf("%d pixels: %d links are on the screen and large enough to tap, want 14", width, usable)
+		if usable != 13 {
+			t.Errorf("%d pixels: %d links are on the screen and large enough to tap, want 13", width, usable)
 		}
 		lines := ask[int](t, ctx, `new Set(`+boxes+`.map(b => Math.round(b.top))).size`)
 		if lines != want {

@@ -8,20 +8,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/introspect/internal/dbstatus"
 	"github.com/banyan-go/banyan/place"
 )
-
-// silent is for how long nothing may have come from a node that counts as alive.
-const silent = 3 * time.Second
 
 // Storage asks databases and placers. It implements introspect.Storage.
 type Storage struct {
@@ -47,62 +42,19 @@ func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.
 	if err != nil {
 		return v, err
 	}
-	names, up := map[uint64]banyan.Atom{}, map[uint64]bool{}
-	index := map[uint64]int{}
-	var own clusterhook.Connections
-	if s.own(node) == s.node.Name() {
-		own, _ = nodelocal.Get[clusterhook.Reporter](s.node).Report()
-	}
+	status := dbstatus.Status{Node: st.Node}
 	for _, n := range st.Nodes {
-		names[n.Number], up[n.Number], index[n.Number] = n.Name, n.State == "up" && n.Silent < silent, len(v.Nodes)
-		v.Nodes = append(v.Nodes, introspect.DatabaseNode{Name: n.Name, State: n.State, Silent: n.Silent})
+		status.Nodes = append(status.Nodes, dbstatus.Node(n))
 	}
 	for _, g := range st.Groups {
-		x := introspect.DatabaseGroup{Number: g.Group, Leader: names[g.Leader], Storage: g.Storage, Missing: g.Missing, Refused: g.Refused,
-			Behind: g.Commit - min(g.Applied, g.Commit), Committed: g.Commit, Learners: len(g.Learners)}
-		if g.Applied == 0 { // it is installing its first snapshot, and the log of a table in memory begins at a high index
-			x.Behind = 0
-		}
-		for _, n := range g.Voters {
-			x.Voters = append(x.Voters, names[n])
-			if up[n] {
-				x.Alive++
-			}
-			if up[n] && (own.Relayed[string(names[n])] != "" || n == st.Node && own.TLSProblem != "") {
-				x.AtRisk++
-			}
-		}
-		for _, n := range slices.Concat(g.Voters, g.Learners) {
-			if i, ok := index[n]; ok {
-				v.Nodes[i].Stores++
-			}
-		}
-		if i, ok := index[g.Leader]; ok {
-			v.Nodes[i].Leads++
-		}
-		v.Groups = append(v.Groups, x)
+		status.Groups = append(status.Groups, dbstatus.Group(g))
 	}
-	return v, nil
+	return friend.Of[introspect.View]().Replicas(s.node, s.own(node), status), nil
 }
 
 // Database is the database as a node sees it.
 func (s *Storage) Database(ctx context.Context, node banyan.Atom) (introspect.Database, error) {
-	v, err := s.Replicas(ctx, node)
-	if err != nil {
-		return v, err
-	}
-	ctx, cancel := context.WithTimeout(s.node.Context(ctx), introspect.Patience)
-	defer cancel()
-	tables, err := db.At(s.own(node)).Tables(ctx)
-	if err != nil { // as without a majority: the rest is worth more then
-		v.NoTables = err.Error()
-		return v, nil
-	}
-	for _, t := range tables {
-		v.Tables = append(v.Tables, introspect.DatabaseTable{Name: t.Name, Key: t.Key, Value: t.Value, Storage: t.Storage.String(), Copies: t.Copies,
-			Present: t.Present, Lost: t.Lost})
-	}
-	return v, nil
+	return friend.Of[introspect.View]().Database(ctx, s.node, node)
 }
 
 // Placements are the placed processes, as a node knows them; none if it takes no part.
