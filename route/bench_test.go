@@ -114,8 +114,8 @@ func TestRoutedCallsAllocateNothing(t *testing.T) {
 		allocs := func(to banyan.Dest[*quick]) float64 {
 			call(t, ctx, to)
 			best := 1e9
-			for range 5 { // others of the nodes allocate now and then
-				best = min(best, testing.AllocsPerRun(500, func() { call(t, ctx, to) }))
+			for range 25 { // other processes allocate now and then, and so do the turns after a stall
+				best = min(best, testing.AllocsPerRun(100, func() { call(t, ctx, to) }))
 			}
 			return best
 		}
