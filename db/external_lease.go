@@ -348,7 +348,9 @@ func (l *serverLeases) expire() {
 		case h != nil && !lapsed:
 			lapsed = true
 			l.lapse()
-			log.Warn("lease lost, stopping placed processes", "error", l.trouble())
+			if l.lapses.Load() != nil { // only names need the lease
+				log.Warn("lease lost, stopping placed processes", "error", l.trouble())
+			}
 		}
 	}
 }
