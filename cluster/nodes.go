@@ -10,9 +10,9 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-// Nodes returns the nodes of the cluster that can take work, including this one, sorted by name. These are the members
-// that are [Member.Usable]. Unlike banyan.Node.Nodes, it omits the banyan command, Erlang nodes, and members that are
-// draining or cannot be reached.
+// Nodes returns the nodes of the cluster that can take work, sorted by name. These are the members that are
+// [Member.Usable]. Unlike banyan.Node.Nodes, it omits the banyan command, Erlang nodes, and members that are draining
+// or cannot be reached. It includes this node unless that is draining, so it is empty if all are.
 //
 // It uses the membership that boot.Main, package service or [Start] has started on the node. A node without one is
 // alone.

@@ -3,6 +3,7 @@
 package roster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +66,8 @@ type agent struct {
 	changes  []replica.Change // local ones, not yet sent
 	runs     map[string]run   // likewise
 
+	sendFailures repeated.Series
+
 	children    map[string]*child
 	byPID       map[banyan.PID]*child // those that are running or stopping
 	held        int                   // children that are not idle
@@ -124,10 +127,15 @@ func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 }
 
 // Info handles timers, exits and changes of the membership.
-func (a *agent) Info(self *banyan.Self, m any) error { //lint:any required by banyan.InfoHandler
+func (a *agent) Info(_ *banyan.Self, m any) error { //lint:any required by banyan.InfoHandler
 	switch m := m.(type) {
 	case flushNow:
 		a.flush()
+	case sendAgain:
+		if p := a.peers[m.Peer]; p != nil {
+			p.congested = false
+			a.flushSoon()
+		}
 	case wake:
 		a.markDirty(m.Key)
 	case cluster.Event, banyan.NodeUp, banyan.NodeDraining:
@@ -135,13 +143,7 @@ func (a *agent) Info(self *banyan.Self, m any) error { //lint:any required by ba
 	case banyan.Down:
 		a.peerDown(m)
 	case banyan.Exit:
-		if m.Reason == nil {
-			m.Reason = banyan.ErrNormal
-		}
-		if m.From == self.Parent() {
-			return m.Reason
-		}
-		a.exited(m.From, m.Reason)
+		a.exited(m.From, cmp.Or(m.Reason, banyan.ErrNormal))
 	}
 	return nil
 }
@@ -189,18 +191,12 @@ func (a *agent) flush() {
 	a.flushing = false
 	a.settle()
 	a.reconcileAll(time.Now())
-	a.dir.setState(a.status.Joined, a.obstacle())
-
-	news := update{From: a.self.PID(), Round: a.round, Status: a.status, Changes: a.changes, Runs: a.runs}
-	news.WantsAck = a.announce || len(a.changes) > 0 || len(a.runs) > 0
-	a.sendUpdates(news)
+	a.dir.setState(a.status.Joined, a.writer(), a.obstacle())
+	a.sendUpdates()
 	a.answerWrites()
 	if a.held == 0 || a.obstacle() == errAllDraining || !a.status.Draining {
 		a.releaseDrains()
 	}
-	a.round++
-	a.ticked, a.announce = false, false
-	a.changes, a.runs = nil, map[string]run{}
 }
 
 // awaitHandover delays a drain until other nodes have claimed the keys, and the local processes have exited.
@@ -224,7 +220,7 @@ func (a *agent) releaseDrains() {
 	a.drains = nil
 }
 
-// Terminate stops all processes at once. The peers take over when the agent has exited.
+// Terminate stops all processes at once.
 func (a *agent) Terminate(self *banyan.Self, _ error) {
 	a.dir.close(self.PID())
 	a.stopAll()

@@ -44,7 +44,8 @@ type child struct {
 	queued    bool  // it is in agent.queued
 
 	attempt *attempt // valid from starting to stopping
-	retired bool     // while stopping: it has been asked to exit
+	// While it is stopping: it has been sent a retire, and the exit signal of stopAll.
+	retired, interrupted bool
 
 	failures  int // in a row
 	failure   string
@@ -133,16 +134,20 @@ func (a *agent) reconcile(key string, confirmed round, now time.Time) {
 		for a.advance(c, args, s, confirmed, now) {
 			s = a.survey(key)
 		}
-		if r := c.run(); r != c.announced {
-			c.announced = r
-			a.runs[key] = r
-		}
+		a.announceRun(c)
 		if c.phase == idle && c.failures == 0 {
 			c.stopTimer()
 			delete(a.children, key)
 		}
 	}
 	a.dir.publish(key, locationOf(args, s))
+}
+
+func (a *agent) announceRun(c *child) {
+	if r := c.run(); r != c.announced {
+		c.announced = r
+		a.runs[c.key] = r
+	}
 }
 
 // advance takes one step, and reports whether another may follow. args is nil if the key has been removed.
@@ -157,17 +162,15 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			return true
 		}
 		if args != nil && mine && a.settled {
-			c.claimedIn, c.granted = a.round, false
-			a.announce = true
-			a.unconfirmed = append(a.unconfirmed, claim{c.key, a.round})
-			a.enter(c, claimed, now)
+			a.claim(c, s, now)
 			return true
 		}
 		if c.failures > 0 {
 			a.wakeAt(c, c.since.Add(pardonAfter))
 		}
 	case claimed:
-		if outdated || !mine && s.owner != "" {
+		ownerTakesIt := s.owner != "" && (a.settled || s.ownerRun.Held || !c.granted) // in a minority it could not
+		if outdated || !mine && ownerTakesIt {
 			a.enter(c, idle, now)
 			return true
 		}
@@ -190,6 +193,22 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		a.continueStop(c, now)
 	}
 	return false
+}
+
+func (a *agent) claim(c *child, s survey, now time.Time) {
+	c.claimedIn, c.granted = a.round, false
+	a.announce = true
+	a.unconfirmed = append(a.unconfirmed, claim{c.key, a.round})
+	a.enter(c, claimed, now)
+
+	// A key that goes from node to node continues its backoff. One bad node says nothing about the next.
+	if s.strikes > 1 && s.running.IsZero() {
+		c.delay = 0
+		for range min((s.strikes-1)*failuresPerStrike, 64) {
+			c.delay = a.decl.backoff.Next(c.delay, 0)
+		}
+		c.notBefore = now.Add(c.delay)
+	}
 }
 
 func (a *agent) enter(c *child, next phase, now time.Time) {

@@ -4,6 +4,7 @@ package roster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -38,7 +39,26 @@ func (d *declaration) snapshot(ctx context.Context) (map[string]location, error)
 }
 
 func (d *declaration) write(ctx context.Context, m applyEdits) (conflicts []string, err error) {
-	return banyan.Call(ctx, banyan.At[*agent](d.processName(), ""), m)
+	conflicts, err = banyan.Call(ctx, banyan.At[*agent](d.processName(), ""), m)
+	if errors.Is(err, banyan.ErrTimeout) {
+		if _, obstacle := directoryOf(banyan.NodeOf(ctx), d.name).state(); obstacle != nil {
+			err = fmt.Errorf("%w: %v", err, obstacle)
+		}
+	}
+	return conflicts, err
+}
+
+// writeOnOneNode is write for edits that all nodes make at the same time. If each applied them, the roster would keep a
+// value from each. The edits must be safe to repeat.
+func (d *declaration) writeOnOneNode(ctx context.Context, m applyEdits) (conflicts []string, err error) {
+	node := banyan.NodeOf(ctx)
+	if writer, obstacle := directoryOf(node, d.name).state(); writer != node.Name() && obstacle == nil {
+		conflicts, err = banyan.Call(ctx, banyan.At[*agent](d.processName(), writer), m)
+		if err == nil {
+			return conflicts, nil
+		}
+	}
+	return d.write(ctx, m)
 }
 
 func (d *declaration) add(ctx context.Context, key string, args reflect.Value) error {
@@ -60,7 +80,7 @@ func (d *declaration) remove(ctx context.Context, key string) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
-	return d.writeUntilApplied(ctx, func() ([]edit, error) {
+	return writeUntilApplied(ctx, d.write, func() ([]edit, error) {
 		old, err := d.get(ctx, key)
 		if err == nil && old == nil {
 			err = ErrNotFound
@@ -69,10 +89,10 @@ func (d *declaration) remove(ctx context.Context, key string) error {
 	})
 }
 
-// sync reads the roster before it calls load. A key that changes after that is a conflict, so the result of a slow
-// load does not overwrite that of a later one.
+// sync reads the roster before it calls load. An edit of a key that has changed since is a conflict, so the result
+// of a slow load does not overwrite a different one.
 func (d *declaration) sync(ctx context.Context, load func() (map[string][]byte, error)) error {
-	return d.writeUntilApplied(ctx, func() ([]edit, error) {
+	return writeUntilApplied(ctx, d.writeOnOneNode, func() ([]edit, error) {
 		current, err := d.snapshot(ctx)
 		if err != nil {
 			return nil, err
@@ -96,13 +116,15 @@ func (d *declaration) sync(ctx context.Context, load func() (map[string][]byte, 
 	})
 }
 
-func (d *declaration) writeUntilApplied(ctx context.Context, plan func() ([]edit, error)) error {
+type writeFunc func(context.Context, applyEdits) (conflicts []string, err error)
+
+func writeUntilApplied(ctx context.Context, write writeFunc, plan func() ([]edit, error)) error {
 	for try := 1; ; try++ {
 		edits, err := plan()
 		if err != nil || len(edits) == 0 {
 			return err
 		}
-		conflicts, err := d.write(ctx, applyEdits{Edits: edits})
+		conflicts, err := write(ctx, applyEdits{Edits: edits})
 		if err != nil || len(conflicts) == 0 {
 			return err
 		}

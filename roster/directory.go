@@ -16,7 +16,10 @@ import (
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
-var errNotStarted = errors.New("the roster is not running on this node: add its Spec to a supervisor")
+var (
+	errNotStarted = errors.New("the roster is not running on this node: add its Spec to a supervisor")
+	errStopped    = errors.New("the roster has stopped on this node, or is being restarted")
+)
 
 // location is what callers need to know about a key.
 type location struct {
@@ -43,7 +46,8 @@ type directory struct {
 	agent    banyan.PID // zero while none runs
 	joined   bool
 	obstacle error
-	keys     map[string]location
+	writer   banyan.Atom
+	keys     map[string]location      // nil until the first agent starts
 	waiting  map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
 	kept     *replica.Map             // from the last agent, if it has stopped in order
 }
@@ -90,18 +94,28 @@ func (d *directory) keep(keys *replica.Map) {
 	d.kept = keys
 }
 
-func (d *directory) setState(joined bool, obstacle error) {
+func (d *directory) setState(joined bool, writer banyan.Atom, obstacle error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.joined, d.obstacle = joined, obstacle
+	d.joined, d.writer, d.obstacle = joined, writer, obstacle
 	if joined {
 		d.wake("")
 	}
 }
 
+// state returns the node that applies the edits of Sync, and why this node starts no keys.
+func (d *directory) state() (writer banyan.Atom, obstacle error) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.writer, d.obstacle
+}
+
 func (d *directory) publish(key string, l location) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if old := d.keys[key]; old.pid == l.pid {
+		l.gone = old.gone
+	}
 	if l.args == nil {
 		delete(d.keys, key)
 	} else {
@@ -154,8 +168,11 @@ func (d *directory) wait(ctx context.Context, key string) error {
 // awaitJoined waits until the node knows the keys. It is called with mu held.
 func (d *directory) awaitJoined(ctx context.Context) error {
 	for !d.joined {
-		if d.agent.IsZero() {
+		if d.keys == nil {
 			return errNotStarted
+		}
+		if d.agent.IsZero() {
+			return errStopped
 		}
 		if err := d.wait(ctx, ""); err != nil {
 			return err
@@ -198,7 +215,7 @@ var errRefused = errors.New("the process has refused the message")
 func (d *directory) find(ctx context.Context, key string, tried []banyan.PID) (banyan.PID, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for {
+	for waited := false; ; waited = true {
 		if err := d.awaitJoined(ctx); err != nil {
 			return banyan.PID{}, err
 		}
@@ -209,7 +226,7 @@ func (d *directory) find(ctx context.Context, key string, tried []banyan.PID) (b
 		case l.hopeless:
 			return banyan.PID{}, fmt.Errorf("it keeps failing on all nodes, last %s", l.failure)
 		case l.pid.IsZero():
-		case !slices.Contains(tried, l.pid):
+		case !slices.Contains(tried, l.pid), waited && !l.gone: // its connection may have returned
 			return l.pid, nil
 		case !l.gone:
 			return banyan.PID{}, errRefused

@@ -289,3 +289,78 @@ func TestChangeOfDeadWriterSpreads(t *testing.T) {
 		w.check(err)
 	})
 }
+
+func TestSlowStopWithoutDrainRunsNoKeyTwice(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		a := w.nodes["a@sim"]
+		for i := range 30 {
+			w.check(w.jobs.Add(a.ctx, fmt.Sprint("k", i), job{Cleanup: time.Duration(i%2) * 15 * time.Second}))
+		}
+		pass(time.Second)
+		var stop sync.WaitGroup
+		stop.Go(func() { w.check(supervisor.Stop(a.ctx, a.top, nil)) })
+		pass(time.Second)
+		w.check(w.jobs.Add(w.on("b@sim"), "new", job{}))
+		pass(time.Second)
+		w.placement(31)
+		expectError(w.t, w.jobs.Add(a.ctx, "late", job{}), "has stopped on this node")
+		stop.Wait()
+		pass(time.Second)
+		w.placement(31)
+		w.expectNoOverlap()
+		w.check(w.jobs.Sync(w.on("b@sim"), loadOf(nil)))
+		pass(20 * time.Second)
+	}, supervisor.Shutdown(20*time.Second))
+}
+
+func TestMinorityKeepsRestartingAFailingKey(t *testing.T) {
+	simulate(t, 1, five, func(w *world) {
+		w.fill(50)
+		placement, count := w.placement(50), w.runningOn("a@sim")
+		for _, name := range five[2:] {
+			w.sim.Partition("a@sim", name)
+			w.sim.Partition("b@sim", name)
+		}
+		pass(10 * time.Second)
+		for range 4 {
+			for key, node := range placement {
+				if node == "a@sim" {
+					w.check(banyan.Cast(w.on("a@sim"), w.jobs.Of(key), crash{}))
+				}
+			}
+			pass(time.Second)
+		}
+		if w.runningOn("a@sim") != count {
+			w.t.Errorf("a runs %d of its %d keys", w.runningOn("a@sim"), count)
+		}
+	})
+}
+
+// All nodes sync a large roster at once, and a node joins over a slow network while the roster keeps changing. That
+// must take no longer than a few transfers of one copy.
+func TestLargeRosterOnSlowNetwork(t *testing.T) {
+	simulate(t, 1, five[:4], func(w *world) {
+		all := map[string]job{}
+		for i := range 200 {
+			all[fmt.Sprint("k", i)] = job{Tags: map[string]string{"text": strings.Repeat("x", 25_000)}}
+		}
+		var syncs sync.WaitGroup
+		for _, m := range w.nodes {
+			syncs.Go(func() { w.check(w.jobs.Sync(m.ctx, loadOf(all))) })
+		}
+		syncs.Wait()
+		e := w.joinWithoutRoster("e@sim")
+		for _, name := range five[:4] {
+			w.sim.Bandwidth(name, "e@sim", time.Millisecond, time.Millisecond, 4<<20)
+		}
+		w.startRoster(e, w.jobs.Spec())
+		for i := range 20 {
+			_ = w.jobs.Add(banyan.Within(w.on("a@sim"), 150*time.Millisecond), fmt.Sprint("new", i), job{}) // it waits for e
+		}
+		pass(2 * time.Second)
+		w.placement(220)
+		if w.runningOn("e@sim") == 0 {
+			w.t.Error("the new node has no keys")
+		}
+	})
+}

@@ -3,6 +3,7 @@
 package roster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -187,4 +188,15 @@ func (a *agent) obstacle() error {
 		return errAllDraining
 	}
 	return nil
+}
+
+// writer returns the node that applies the edits of Sync: the first by name that takes keys, or else this one.
+func (a *agent) writer() banyan.Atom {
+	var first banyan.Atom
+	for _, s := range a.sites {
+		if s.eligible && (first == "" || s.name < first) {
+			first = s.name
+		}
+	}
+	return cmp.Or(first, a.view.self)
 }

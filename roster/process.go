@@ -142,38 +142,49 @@ func (a *agent) kill(c *child) {
 	_ = banyan.SendExit(a.self, c.attempt.pid(), banyan.ErrKill) // it may have exited
 }
 
-// stopAll stops all processes at once, as a supervisor does, and waits for them.
+// stopAll stops all processes at once, as a supervisor does, and waits for them. It tells the peers of each exit, and
+// keeps sending heartbeats, so that they start no key too early.
 func (a *agent) stopAll() {
-	var left []*child
-	for _, c := range a.children {
-		if c.phase >= starting {
-			left = append(left, c)
-		}
-	}
-	told := map[*child]bool{}
-	for deadline := time.Now().Add(a.decl.shutdown); len(left) > 0 && time.Now().Before(deadline); {
-		var alive []*child
-		for _, c := range left {
-			pid := c.attempt.pid()
-			if _, ok := a.node.Info(pid); !ok && !pid.IsZero() || c.attempt.failed.Load() {
-				continue
+	a.status = status{Joined: true, Draining: true, Stopping: true, Weight: a.status.Weight}
+	deadline := time.Now().Add(a.decl.shutdown)
+	for polls := 0; len(a.children) > 0; polls++ {
+		late := !time.Now().Before(deadline)
+		for key, c := range a.children {
+			if a.interrupt(c, late) {
+				delete(a.children, key)
 			}
-			if !told[c] && !pid.IsZero() {
-				told[c] = true
-				_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
-			}
-			alive = append(alive, c)
+			a.announceRun(c)
 		}
-		left = alive
-		if len(left) > 0 {
+		a.announce = polls%int(tickInterval/stopPoll) == 0
+		for _, p := range a.peers {
+			p.congested = false
+		}
+		a.sendUpdates()
+		if len(a.children) > 0 {
 			time.Sleep(stopPoll)
 		}
 	}
-	for _, c := range left {
-		if !c.attempt.pid().IsZero() {
+}
+
+// interrupt sends a process one exit signal, and kills it if it is late. It reports whether the child is done.
+func (a *agent) interrupt(c *child, late bool) (done bool) {
+	if c.phase >= starting && !c.attempt.failed.Load() {
+		c.phase = stopping
+		pid := c.attempt.pid() // zero if the constructor has yet to begin; the link then stops it
+		_, alive := a.node.Info(pid)
+		if alive && late {
 			a.kill(c)
+		} else if alive && !c.interrupted {
+			c.interrupted = true
+			_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
+		}
+		if !late && (alive || pid.IsZero()) {
+			return false
 		}
 	}
+	c.phase = idle
+	c.forgetFailures()
+	return true
 }
 
 // retire stops a process after the messages that are queued, and after the replies that it has deferred.

@@ -94,8 +94,9 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 // Sync makes the roster equal to the result of load. It adds and removes keys, and restarts the processes whose
 // arguments have changed. If load fails, or its result is invalid, nothing changes.
 //
-// Use it if a table or a file says which keys should run. Call it on every node, at the start and after each change of
-// the source. If another node changes a key while load runs, Sync calls load again.
+// Use it if a table or a file says which keys should run. Call it on every node: at the start, after each change of
+// the source, and every minute or so, in case a node has died with an outdated result. If another node changes one of
+// the same keys while load runs, Sync calls load again.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
 	err := r.d.sync(ctx, func() (map[string][]byte, error) {
 		all, err := load(ctx)

@@ -86,12 +86,12 @@ func TestSyncChangesOnlyWhatDiffers(t *testing.T) {
 	simulate(t, 1, three, func(w *world) {
 		tags := map[string]string{"a": "1", "b": "2", "c": "3"}
 		ctx := w.on("a@sim")
-		w.check(w.jobs.Sync(ctx, loadOf(map[string]job{"same": {1, tags}, "changed": {}, "removed": {}})))
+		w.check(w.jobs.Sync(ctx, loadOf(map[string]job{"same": {Version: 1, Tags: tags}, "changed": {}, "removed": {}})))
 		pass(time.Second)
 		before, err := w.jobs.List(ctx)
 		w.check(err)
 		for _, name := range three {
-			w.check(w.jobs.Sync(w.on(name), loadOf(map[string]job{"same": {1, tags}, "changed": {Version: 2}, "added": {}})))
+			w.check(w.jobs.Sync(w.on(name), loadOf(map[string]job{"same": {Version: 1, Tags: tags}, "changed": {Version: 2}, "added": {}})))
 		}
 		pass(time.Second)
 		after, err := w.jobs.List(ctx)
@@ -127,7 +127,7 @@ func TestSyncOfOlderBuildKeepsNewFields(t *testing.T) {
 			return w.newWorker(ctx, self, key, job{Version: j.Version})
 		})
 		w.startRoster(w.joinWithoutRoster("d@sim"), older.Spec())
-		w.check(w.jobs.Sync(w.on("a@sim"), loadOf(map[string]job{"k": {1, map[string]string{"new": "field"}}})))
+		w.check(w.jobs.Sync(w.on("a@sim"), loadOf(map[string]job{"k": {Version: 1, Tags: map[string]string{"new": "field"}}})))
 		w.check(older.Sync(w.on("d@sim"), func(context.Context) (map[string]olderJob, error) {
 			return map[string]olderJob{"k": {1}}, nil
 		}))
@@ -348,6 +348,21 @@ func TestWithoutMembership(t *testing.T) {
 		sim.Kill("a@sim")
 		if after := countNodes(); before != 3 || after != 2 {
 			t.Errorf("the keys ran on %d nodes, and then on %d", before, after)
+		}
+	})
+}
+
+func TestBackoffContinuesAcrossNodes(t *testing.T) {
+	simulate(t, 1, five, func(w *world) {
+		w.setConstructor(func(*banyan.Self, string) error { return errors.New("no such host") })
+		w.fill(1)
+		pass(3 * time.Second)
+		starts := 0
+		for _, name := range five {
+			starts += w.startsOn(name)
+		}
+		if starts > 9 {
+			w.t.Errorf("%d starts in four seconds", starts)
 		}
 	})
 }

@@ -3,16 +3,22 @@
 package roster
 
 import (
+	"errors"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
-// Agents exchange one kind of message, and never wait to send it. An update names its predecessor, so the receiver
+// Agents exchange updates, and never wait to send them. An update names its predecessor, so the receiver
 // notices a gap, and then asks for the whole state. Fields may be added.
 
-func init() { banyan.RegisterCast[update]("%banyan_roster_update") }
+func init() {
+	banyan.RegisterCast[update]("%banyan_roster_update")
+	banyan.RegisterCall[applyEdits]("%banyan_roster_edits")
+}
 
 // update is what an agent sends to one peer in one round.
 type update struct {
@@ -34,14 +40,15 @@ type update struct {
 type status struct {
 	Joined   bool // its view has been settled once
 	Draining bool
+	Stopping bool // it only waits for its processes to exit, and acknowledges nothing
 	Weight   float64
 	Sees     []banyan.Atom // its present peers
 	Missing  int
 }
 
 func (s status) equal(o status) bool {
-	return s.Joined == o.Joined && s.Draining == o.Draining && s.Weight == o.Weight && s.Missing == o.Missing &&
-		slices.Equal(s.Sees, o.Sees)
+	return s.Joined == o.Joined && s.Draining == o.Draining && s.Stopping == o.Stopping && s.Weight == o.Weight &&
+		s.Missing == o.Missing && slices.Equal(s.Sees, o.Sees)
 }
 
 // run is what an agent says about one key on its node. The zero value withdraws it.
@@ -120,40 +127,102 @@ func (a *agent) applyRuns(p *peer, runs map[string]run) {
 	}
 }
 
-// sendUpdates sends the news of this round, and what each peer is owed.
-func (a *agent) sendUpdates(news update) {
+// sendUpdates sends the news of this round, and what each peer is owed. It ends the round.
+func (a *agent) sendUpdates() {
+	news := payload{changes: a.changes, runs: a.runs}
+	news.wantsAck = a.announce || len(a.changes) > 0 || len(a.runs) > 0
 	for _, p := range a.peers {
-		if p.inSession() && (news.WantsAck || p.owed != owedNothing) {
-			a.sendUpdate(p, news)
-		} else if p.owed != owedNothing {
+		switch {
+		case !p.inSession() && p.owed != owedNothing:
 			a.greet(p)
+			p.owed = owedNothing
+		case !p.inSession():
+		case p.congested:
+			p.postpone(news)
+		case p.unsent.wantsAck:
+			p.postpone(news)
+			a.sendUpdate(p, p.unsent)
+		case news.wantsAck || p.owed != owedNothing:
+			a.sendUpdate(p, news)
 		}
-		p.owed = owedNothing
+	}
+	a.round++
+	a.ticked, a.announce = false, false
+	a.changes, a.runs = nil, map[string]run{}
+}
+
+// payload is the part of an update that no later one repeats.
+type payload struct {
+	changes  []replica.Change
+	runs     map[string]run
+	wantsAck bool // true if there is anything else
+}
+
+// postpone keeps news for a peer whose connection is full. Its whole state replaces too much of that.
+func (p *peer) postpone(news payload) {
+	if p.unsent.runs == nil {
+		p.unsent.runs = map[string]run{}
+	}
+	p.unsent.changes = append(p.unsent.changes, news.changes...)
+	maps.Copy(p.unsent.runs, news.runs)
+	p.unsent.wantsAck = p.unsent.wantsAck || news.wantsAck
+	if p.owed == owedFull || len(p.unsent.changes)+len(p.unsent.runs) > 2*maxKeys {
+		p.owed, p.unsent = owedFull, payload{}
 	}
 }
 
-func (a *agent) sendUpdate(p *peer, m update) {
-	m.Prev, m.Ack, m.Synced = p.sent, p.received, p.state == synced
+func (a *agent) sendUpdate(p *peer, news payload) {
+	m := update{
+		From:     a.self.PID(),
+		Round:    a.round,
+		Prev:     p.sent,
+		Ack:      p.received,
+		Synced:   p.state == synced,
+		WantsAck: news.wantsAck,
+		Status:   a.status,
+		Changes:  news.changes,
+		Runs:     news.runs,
+	}
 	if p.owed == owedFull {
 		m.Full = new(a.keys.State())
 		m.Changes = nil
 		m.Runs = a.allRuns()
 		m.WantsAck = true
-		p.sentFull = m.Round
 	}
 	if a.ticked && p.sentVersion != a.version {
 		m.Clock = a.keys.Clock()
-		p.sentVersion = a.version
 	}
-	p.sent = m.Round
 	to, err := banyan.RefOf[*agent](a.node, p.agent)
 	if err == nil {
 		err = banyan.Cast(banyan.NoWait(a.self), to, m)
 	}
-	if err != nil { // the next update shows the gap
-		p.sentVersion = 0
+	p.unsent = payload{}
+	if errors.Is(err, banyan.ErrLinkFull) { // a gap would cause a whole state, which would fill it again
+		p.owed = max(p.owed, owedUpdate)
+		p.postpone(news)
+		p.congested = true
+		a.self.SendAfter(congestionPause, sendAgain{p.name})
+		return
+	}
+	p.sent, p.owed = m.Round, owedNothing // after any other error, the next update shows the gap
+	if m.Full != nil {
+		p.sentFull = m.Round
+	}
+	if m.Clock != nil && err == nil {
+		p.sentVersion = a.version
+	}
+	if err != nil && !errors.Is(err, banyan.ErrNoConnection) {
+		if times, say := a.sendFailures.Count(err.Error(), time.Now()); say {
+			a.log.Error("roster cannot send its keys to a node", "target", string(p.name), "error", err, "times", times)
+		}
 	}
 }
+
+// congestionPause is the time until a full connection is tried again.
+const congestionPause = 50 * time.Millisecond
+
+// sendAgain ends the congestionPause of a peer.
+type sendAgain struct{ Peer banyan.Atom }
 
 // greet asks the agent of a node, if there is one, for its state. The next tick repeats that.
 func (a *agent) greet(p *peer) {

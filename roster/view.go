@@ -3,6 +3,7 @@
 package roster
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -62,6 +63,9 @@ type peer struct {
 	sentFull round // the last of those with our whole state
 	owed     owed
 
+	congested bool    // its connection was full, and nothing is sent until a sendAgain
+	unsent    payload // what was postponed for that
+
 	sentVersion       uint64        // of our replica, when it was last told the clock
 	clock, olderClock replica.Clock // its clock, now and at the last tick
 }
@@ -77,6 +81,7 @@ const (
 
 func (p *peer) inSession() bool { return p.state == syncing || p.state == synced }
 func (p *peer) present() bool   { return p.inSession() && !p.suspect && p.silence < maxSilence }
+func (p *peer) answers() bool   { return p.present() && !p.status.Stopping }
 func (p *peer) missing() bool   { return (p.inSession() || p.state == lost) && !p.present() }
 
 // view is what one agent knows about all.
@@ -101,7 +106,7 @@ func (v view) names(want func(*peer) bool) []banyan.Atom {
 func (v view) margin() int {
 	margin := 1
 	for _, p := range v.peers {
-		if p.present() {
+		if p.answers() {
 			margin++
 		} else if p.missing() {
 			margin--
@@ -110,11 +115,11 @@ func (v view) margin() int {
 	return margin
 }
 
-// confirmed returns the last round that all present peers have applied.
+// confirmed returns the last round that all answering peers have applied.
 func (v view) confirmed() round {
 	least := round(math.MaxUint64)
 	for _, p := range v.peers {
-		if p.present() {
+		if p.answers() {
 			least = min(least, p.acked)
 		}
 	}
@@ -156,7 +161,7 @@ func (v view) awaited(joined bool) []banyan.Atom {
 		if !joined && (p.state == greeting && p.silence < maxSilence || p.present() && p.status.Missing > 0) {
 			return true
 		}
-		return p.missing() || p.state == syncing || p.state == synced && p.acked == 0
+		return p.missing() || p.state == syncing || p.answers() && p.acked == 0
 	})
 	names = append(names, v.unseen()...)
 	slices.Sort(names)
@@ -181,7 +186,8 @@ type survey struct {
 	ownerRun      run
 	heldElsewhere bool
 	running       banyan.PID // the owner's process if it has one, or else any
-	failure       string     // the last one on any node
+	failure       string     // the owner's last one, or else that of any node
+	strikes       int        // of all nodes
 }
 
 // surveyOf finds the owner of a key: of the eligible nodes on which it has failed least, the one with the highest
@@ -196,6 +202,7 @@ func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom
 		if !r.PID.IsZero() {
 			s.running = r.PID
 		}
+		s.strikes += r.Strikes
 		if r.Failure != "" {
 			s.failure = r.Failure
 		}
@@ -210,5 +217,6 @@ func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom
 	if !s.ownerRun.PID.IsZero() {
 		s.running = s.ownerRun.PID
 	}
+	s.failure = cmp.Or(s.ownerRun.Failure, s.failure)
 	return s
 }

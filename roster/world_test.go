@@ -25,6 +25,7 @@ import (
 type job struct {
 	Version int
 	Tags    map[string]string
+	Cleanup time.Duration // how long Terminate takes
 }
 
 // worker is the process of one key.
@@ -34,7 +35,10 @@ type worker struct {
 	args job
 }
 
-func (p *worker) Terminate(self *banyan.Self, _ error) { p.w.exited(p.key, self.PID()) }
+func (p *worker) Terminate(self *banyan.Self, _ error) {
+	pass(p.args.Cleanup)
+	p.w.exited(p.key, self.PID())
+}
 
 type describe struct{}
 

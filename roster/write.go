@@ -48,6 +48,9 @@ func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
 	if a.margin() < 0 {
 		return nil, a.obstacle()
 	}
+	if !a.status.Joined { // it has been restarted since the caller has looked
+		return nil, errStopped
+	}
 	w := &write{round: a.round, exclusive: m.Exclusive}
 	var edits []edit
 	for _, e := range m.Edits {

@@ -51,7 +51,8 @@ func (p *Probe) schedule(self *banyan.Self, after time.Time) {
 	banyan.CastAfter(self, time.Until(after.Add(-offset).Truncate(p.Every).Add(p.Every+offset)), Tick{})
 }
 
-// Tick makes one request, and publishes an alert if the target has gone down or come back.
+// Tick makes one request, and publishes an alert if the target has gone down or come back. A new process
+// assumes that it was up.
 type Tick struct{}
 
 func (Tick) Cast(p *Probe, self *banyan.Self) error {
