@@ -28,14 +28,14 @@ func StartChild(ctx context.Context, to banyan.Dest[*Server], s Spec, opts ...ba
 // Use TerminatePID under a Dynamic supervisor. There, TerminateChild scans the list, and finds a child only if it has a
 // Backoff or is being restarted, and no other such child has its id.
 //
-// It waits until the child has stopped, which the child's Shutdown bounds. The node's default timeout does not apply. A
-// deadline of ctx or a Timeout in opts does, and a child that is already stopping then continues to stop.
+// As in OTP, it has no default timeout: it waits for the supervisor, and then for the child, up to its Shutdown. A
+// deadline of ctx or a Timeout in opts applies, and a child that is already stopping then continues to stop.
 func TerminateChild(ctx context.Context, to banyan.Dest[*Server], id string, opts ...banyan.CallOption) error {
 	_, err := banyan.Call(ctx, to, terminateChild{id}, untilStopped(ctx, opts)...)
 	return err
 }
 
-// TerminatePID is TerminateChild for a child known by its pid. A child that has been restarted, or waits for that, is
+// TerminatePID is TerminateChild for a child known by its pid. A child that has a Backoff, or waits for a restart, is
 // also known by its first pid and by the last eight that it had.
 func TerminatePID(ctx context.Context, to banyan.Dest[*Server], pid banyan.PID, opts ...banyan.CallOption) error {
 	_, err := banyan.Call(ctx, to, terminatePID{pid}, untilStopped(ctx, opts)...)
@@ -122,7 +122,11 @@ func (m startChild) Call(s *Server, self *banyan.Self) (banyan.PID, error) {
 }
 
 func (m terminateChild) Call(s *Server, self *banyan.Self) (banyan.Atom, error) {
-	c, err := s.find(m.ID)
+	find := s.find
+	if s.dynamic() {
+		find = s.findDynamic
+	}
+	c, err := find(m.ID)
 	if err != nil {
 		return "", err
 	}
@@ -131,7 +135,7 @@ func (m terminateChild) Call(s *Server, self *banyan.Self) (banyan.Atom, error) 
 }
 
 func (m terminatePID) Call(s *Server, self *banyan.Self) (banyan.Atom, error) {
-	c := cmp.Or(s.byPID[m.PID], s.byOldPID[m.PID])
+	c := cmp.Or(s.byPID[m.PID], s.findByOldPID(m.PID))
 	if c == nil {
 		return "", fmt.Errorf("child %s: %w", m.PID, ErrNotFound)
 	}
@@ -208,7 +212,7 @@ func (s *Server) find(id string) (*child, error) {
 		return c, nil
 	}
 	if s.dynamic() {
-		return s.findDynamic(id)
+		return nil, errKnownByPID(id)
 	}
 	return nil, fmt.Errorf("child %q: %w", id, ErrNotFound)
 }

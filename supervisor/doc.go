@@ -52,8 +52,8 @@
 //
 // Reaching the restart intensity gives the exit reason Shutdown(ErrIntensity) rather than plain shutdown. A failed
 // start gives Shutdown(*StartError), so that it is logged only once. A restart waits for a name that is taken. [Stop]
-// stops a supervisor from outside. [Backoff] delays restarts. [TerminatePID] also accepts a pid that a restart has
-// replaced.
+// stops a supervisor from outside. [Backoff] delays restarts. [TerminatePID] also finds a child that waits for
+// one.
 //
 // # Costs
 //

@@ -43,12 +43,30 @@ func (c *child) lastPID() banyan.PID {
 	return c.oldPIDs[len(c.oldPIDs)-1]
 }
 
-// findDynamic finds a child of a Dynamic supervisor that may have no pid. One with a Backoff is also found while it
-// runs, so that the result does not depend on the moment of the call.
+// mayWait reports whether a child may be without a pid. One with a Backoff counts also while it runs, so that a result
+// does not depend on the moment of the call.
+func (c *child) mayWait(status restart.Status) bool {
+	return c.spec.backoff != nil || status == restart.Restarting
+}
+
+// findByOldPID returns nil for any other child: a caller that has a stale pid does not mean its healthy successor.
+func (s *Server) findByOldPID(pid banyan.PID) *child {
+	c := s.byOldPID[pid]
+	if status, ok := s.core.Status(c); !ok || !c.mayWait(status) {
+		return nil
+	}
+	return c
+}
+
+func errKnownByPID(id string) error {
+	return fmt.Errorf("child %q: %w: children of a dynamic supervisor are known by their pid", id, ErrNotFound)
+}
+
+// findDynamic finds a child of a Dynamic supervisor that may have no pid.
 func (s *Server) findDynamic(id string) (*child, error) {
 	var found *child
 	for c, status := range s.core.All() {
-		if c.spec.ID != id || c.spec.backoff == nil && status != restart.Restarting {
+		if c.spec.ID != id || !c.mayWait(status) {
 			continue
 		}
 		if found != nil {
@@ -57,7 +75,7 @@ func (s *Server) findDynamic(id string) (*child, error) {
 		found = c
 	}
 	if found == nil {
-		return nil, fmt.Errorf("child %q: %w: children of a dynamic supervisor are known by their pid", id, ErrNotFound)
+		return nil, errKnownByPID(id)
 	}
 	return found, nil
 }

@@ -55,16 +55,18 @@ func TestChildThatWaitsForARestartCanBeRemoved(t *testing.T) {
 	}
 }
 
-func TestTerminatePIDFollowsRestarts(t *testing.T) {
+func TestTerminatePIDFollowsRestartsWithBackoff(t *testing.T) {
 	for _, strategy := range []supervisor.Strategy{supervisor.Dynamic, supervisor.OneForAll} {
 		for restartsAgo, want := range map[int]error{1: nil, 8: nil, 9: supervisor.ErrNotFound, 20: nil} {
 			inWorld(t, func(w *world) {
-				sup := w.start(supervisor.New("s", strategy, plenty, w.worker("a"), w.worker("b")))
+				backoff := supervisor.Backoff(time.Second, time.Second)
+				sup := w.start(supervisor.New("s", strategy, plenty, w.worker("a", backoff), w.worker("b")))
 				crashing := map[supervisor.Strategy]string{supervisor.Dynamic: "a", supervisor.OneForAll: "b"}[strategy]
 				var pids []banyan.PID
 				for range 20 {
 					pids = append(pids, w.pid(sup, "a"))
 					w.end(sup, crashing, errCrash)
+					<-time.After(2 * time.Second)
 				}
 				current := w.pid(sup, "a")
 				err := supervisor.TerminatePID(w.ctx, sup, pids[20-restartsAgo])
@@ -74,6 +76,17 @@ func TestTerminatePIDFollowsRestarts(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStalePIDDoesNotStopTheSuccessor(t *testing.T) {
+	inWorld(t, func(w *world) {
+		sup := w.start(supervisor.New("s", supervisor.Dynamic, plenty, w.worker("a")))
+		stale := w.pid(sup, "a")
+		w.end(sup, "a", errCrash)
+		if err := supervisor.TerminatePID(w.ctx, sup, stale); !errors.Is(err, supervisor.ErrNotFound) || !w.alive(w.pid(sup, "a")) {
+			w.t.Error(err, w.children(sup))
+		}
+	})
 }
 
 func TestAmbiguousIDRemovesNoChild(t *testing.T) {
