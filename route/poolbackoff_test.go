@@ -65,6 +65,30 @@ func TestPoolBackoffOutlastsAnOutage(t *testing.T) {
 	})
 }
 
+func TestPoolBackoffHoldsAfterSlowFailure(t *testing.T) {
+	bubble(t, 1, four[:1], func(t *testing.T, c *banyantest.Sim) {
+		a := c.Node("a@sim")
+		var starts atomic.Int32
+		connect := func(context.Context, *banyan.Self) (*clerk, error) {
+			if starts.Add(1) == 2 {
+				sleep(5 * time.Second)
+				return nil, errors.New("dial timeout")
+			}
+			return &clerk{}, nil
+		}
+		spec := route.Pool("dialing", connect, 1, route.Backoff(time.Second, time.Second))
+		if _, err := supervisor.New("top", supervisor.OneForOne, spec).Start(a); err != nil {
+			t.Fatal(err)
+		}
+		workers, _ := route.Workers[*clerk]("dialing", "").ResolveAll(outside(a))
+		_ = banyan.SendExit(outside(a), workers[0].PID(), banyan.ErrKill)
+		sleep(8 * time.Second)
+		if n := starts.Load(); n != 3 {
+			t.Errorf("%d starts, want 3", n)
+		}
+	})
+}
+
 func TestPoolBackoffMovesNoOtherWorker(t *testing.T) {
 	bubble(t, 1, four[:2], func(t *testing.T, c *banyantest.Sim) {
 		a, _ := pool(t, c, 4, route.Backoff(time.Minute, time.Minute))

@@ -202,10 +202,9 @@ func (p *PoolServer) start(self *banyan.Self, i int, why string) error {
 			return err
 		}
 		none.errs = append(none.errs, err)
-		took := time.Since(began)
-		if p.constructorFailed(self, c.Node, err, took) {
+		if p.constructorFailed(self, c.Node, err, time.Since(began)) {
 			none.failed = true
-			if p.cfg.backoff != nil && tooLong*took <= badFor { // the slot waits, so other slots need not avoid the node
+			if p.cfg.backoff != nil { // the slot waits, so other slots need not avoid the node
 				delete(p.bad, c.Node)
 			}
 		}

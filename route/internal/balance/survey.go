@@ -116,8 +116,9 @@ func (g *Group[K]) Survey(now time.Duration, guess *Target[K], left time.Duratio
 	s.until = now + min(s.typical/2, left/4)
 	s.add(guess)
 	s.prefer(s.nodes[0].candidates[0])
+	slowStart := g.opts.SlowFor > 0 && g.manyGrown(now, g.offered)
 	for _, i := range g.rand.Perm(len(g.offered)) {
-		if t := g.offered[i]; t != guess {
+		if t := g.offered[i]; t != guess && (!slowStart || g.rand.Float64() < g.grown(now, t)) {
 			s.add(t)
 		}
 	}
@@ -241,7 +242,8 @@ func (s *Survey[K]) NextQuestion(now time.Duration) *Question[K] {
 
 // Unable records that a question could not be sent.
 func (s *Survey[K]) Unable(q *Question[K]) {
-	q.node.unable, q.node.owes = true, false
+	q.node.unable = true
+	q.node.owes = q.node.owes && q.node.owedFrom < q.sent // the connection to a paused node fills up
 	if q.round == 0 {
 		return
 	}

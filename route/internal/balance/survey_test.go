@@ -79,3 +79,30 @@ func TestSurveyDropsATargetThatHasLeft(t *testing.T) {
 		t.Errorf("it chose %d", chosen.ID)
 	}
 }
+
+func TestSurveySeldomIncludesANewTarget(t *testing.T) {
+	g, s := surveyOf(3)
+	s.Finish(0)
+	g.Set(0, []Member[int]{{ID: 0, Node: "0"}, {ID: 1, Node: "1"}, {ID: 2, Node: "2"}, {ID: 3, Node: "new"}})
+	included := 0
+	for range 100 {
+		guess, _ := g.Pick(0, Request[int]{})
+		s := g.Survey(0, guess, time.Hour)
+		included += len(s.nodes) - 3
+		s.Finish(0)
+	}
+	if included > 20 {
+		t.Errorf("it was in %d of 100 surveys", included)
+	}
+}
+
+func TestFullConnectionKeepsANodeOverdue(t *testing.T) {
+	_, s := surveyOf(1)
+	s.NextRound(0)
+	q := s.NextQuestion(0)
+	s.question(q.node, -1, 0)
+	s.Unable(s.NextQuestion(time.Second))
+	if !q.node.owes {
+		t.Error("the first question has been forgotten")
+	}
+}
