@@ -41,6 +41,9 @@ type Config struct {
 	Gossip string
 	// EPMDPort is the port of the port mapper. The default is that of ERL_EPMD_PORT, or else 4369.
 	EPMDPort int
+	// TLS is a file like that of Erlang's -ssl_dist_optfile, with which connections between nodes are encrypted. All
+	// nodes need one, or none. The default is no encryption.
+	TLS string
 }
 
 const connectTime = 5 * time.Second
@@ -77,12 +80,15 @@ func (c Config) start(ctx context.Context, name string, port int) (*cluster.Clus
 	if err != nil {
 		return nil, err
 	}
-	transport := dist.New(dist.Config{
+	connections := dist.Config{
 		CookieFile: c.CookieFile,
 		Listen:     net.JoinHostPort(host, strconv.Itoa(port)),
 		Names:      &dist.EPMD{Port: epmdPort, Listen: host},
-	})
-	node, err := banyan.Start(name, banyan.WithTransport(transport))
+	}
+	if c.TLS != "" {
+		connections.TLS = &dist.TLS{OptFile: c.TLS}
+	}
+	node, err := banyan.Start(name, banyan.WithTransport(dist.New(connections)))
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package boot starts a distributed node with one call, as "erl -name" does. The node has no database; for durable
-// entities use package service instead.
+// Package boot starts a distributed node with one call, as "erl -name" does. For durable tables, call db.Start; for
+// durable entities, use package service instead.
 //
 //	func main() {
 //		boot.Main(func(self *banyan.Self) error {
@@ -19,6 +19,10 @@
 //
 //	hello -node a@10.0.0.1 -join 10.0.0.2,10.0.0.3
 //
-// [Start] is for a program that has its own flags and signals. For TLS, zones or other means of discovery, call
+// To encrypt the connections, give each node its certificates, as for package service:
+//
+//	hello -node a@10.0.0.1 -tls /etc/hello/tls.conf
+//
+// [Start] is for a program that has its own flags and signals. For zones or other means of discovery, call
 // banyan.Start and cluster.Start yourself. docs/basics.md is a tutorial.
 package boot

@@ -20,8 +20,8 @@ import (
 const drainTime = 20 * time.Second
 
 // Main calls [Start] with the settings of the command line, and runs a function as the node's first process. It defines
-// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that. It also defines -port,
-// unless the program has a flag of that name.
+// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that. It also defines -port
+// and -tls, each unless the program has a flag of that name.
 //
 // After run has returned nil, its process stays, with its links and tables, and discards messages. On SIGTERM or Ctrl-C
 // the node drains for up to 20 seconds, and the program exits with 0. It exits with 1 if run returns an error or
@@ -29,26 +29,33 @@ const drainTime = 20 * time.Second
 //
 // After the drain, it stops the applications and supervision trees. Their children stop in order, each within its
 // supervisor.Shutdown; a second signal ends that wait. A child that is still starting is killed after 5 s.
-// All other processes then have 5 s together.
+// All other processes then have 5 s together. A database of db.Start hands over its votes during the drain, and is
+// closed last.
 func Main(run func(self *banyan.Self) error) {
-	var c Config
-	flag.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
-	flag.StringVar(&c.Cluster, "cluster", "", "a `name` that all nodes share (default: the program's name)")
-	flag.StringVar(&c.CookieFile, "cookie-file", "", "the `file` with the secret of all nodes (default ~/.erlang.cookie)")
-	flag.StringVar(&c.Gossip, "gossip", "", "the listen `address` for nodes that join (default: port 7946)")
-	flag.IntVar(&c.EPMDPort, "epmd", 0, "the `port` of the port mapper (default: ERL_EPMD_PORT, or 4369)")
-	join := flag.String("join", "", "comma-separated `hosts` of nodes on other machines")
-	var port int
-	if flag.Lookup("port") == nil {
-		flag.IntVar(&port, "port", 0, "the `port` for connections from other nodes (default: any free one)")
-	}
-	flag.Parse()
-	c.Join = setting.Nodes(*join)
+	c, port := parseFlags(flag.CommandLine, os.Args[1:])
 	if err := serve(c, port, run); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	os.Exit(0)
+}
+
+func parseFlags(flags *flag.FlagSet, args []string) (c Config, port int) {
+	flags.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
+	flags.StringVar(&c.Cluster, "cluster", "", "a `name` that all nodes share (default: the program's name)")
+	flags.StringVar(&c.CookieFile, "cookie-file", "", "the `file` with the secret of all nodes (default ~/.erlang.cookie)")
+	flags.StringVar(&c.Gossip, "gossip", "", "the listen `address` for nodes that join (default: port 7946)")
+	flags.IntVar(&c.EPMDPort, "epmd", 0, "the `port` of the port mapper (default: ERL_EPMD_PORT, or 4369)")
+	join := flags.String("join", "", "comma-separated `hosts` of nodes on other machines")
+	if flags.Lookup("port") == nil {
+		flags.IntVar(&port, "port", 0, "the `port` for connections from other nodes (default: any free one)")
+	}
+	if flags.Lookup("tls") == nil {
+		flags.StringVar(&c.TLS, "tls", "", "encrypt connections between nodes: a `file` like Erlang's -ssl_dist_optfile")
+	}
+	_ = flags.Parse(args) // flag.CommandLine exits on an error
+	c.Join = setting.Nodes(*join)
+	return c, port
 }
 
 func serve(c Config, port int, run func(*banyan.Self) error) error {
@@ -75,8 +82,7 @@ func serve(c Config, port int, run func(*banyan.Self) error) error {
 	ctx, cancel := context.WithCancel(node.Context(context.Background()))
 	defer cancel()
 	go cancelAtSecond(ctx, cancel, signals)
-	stopTrees(ctx, node)
-	return errors.Join(err, node.Stop(context.Background()))
+	return errors.Join(err, stop(ctx, node))
 }
 
 // watch starts the first process, and returns why it has exited, or nil if that was intended.

@@ -4,6 +4,8 @@ package boot
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -13,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/stophook"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -20,6 +23,45 @@ var hooks = friend.Of[banyan.Node]()
 
 // startGrace is how long a stop waits for a supervisor that is in turn waiting for a constructor.
 const startGrace = 5 * time.Second
+
+// closeTime is how long a stop waits for the database to close its files.
+const closeTime = 30 * time.Second
+
+// stop stops a node that has drained. Its database works for as long as any process runs. When ctx is done, it stops
+// waiting for the trees and for other nodes.
+func stop(ctx context.Context, node *banyan.Node) error {
+	stopTrees(ctx, node)
+	for _, r := range stophook.All(node) {
+		_ = await(ctx, func() error { // after an error, the other nodes cope as they do with a crash
+			r.Retire()
+			return nil
+		})
+	}
+	err := node.Stop(context.Background())
+	if errors.Is(err, banyan.ErrStuck) { // a transaction may never return
+		return err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	defer cancel()
+	for _, r := range stophook.All(node) {
+		if failed := await(ctx, r.Close); failed != nil {
+			err = errors.Join(err, fmt.Errorf("boot: close the database: %w", failed))
+		}
+	}
+	return err
+}
+
+// await calls f, and abandons it when ctx is done: the program is about to exit.
+func await(ctx context.Context, f func() error) error {
+	result := make(chan error, 1)
+	go func() { result <- f() }()
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
 
 // stopTrees stops the applications and the other supervision trees of a node, the newest first. Node.Stop would signal
 // all of their children at once, and give them 5 s.
@@ -65,6 +107,9 @@ func roots(node *banyan.Node) []banyan.ProcessInfo {
 		}
 	}
 	list = slices.DeleteFunc(list, func(p banyan.ProcessInfo) bool {
+		if slices.ContainsFunc(stophook.All(node), func(r stophook.Resource) bool { return r.Owns(p.PID) }) {
+			return true
+		}
 		for parent, ok := node.Info(p.Parent); ok; parent, ok = node.Info(parent.Parent) {
 			if manages(parent) {
 				return true

@@ -330,9 +330,8 @@ func (d *DB) Close() error {
 			return
 		}
 		if d.member != nil {
-			d.member.flushAudit()
-			d.member.linger()
-			d.member.farewell()
+			defer d.member.life.release()
+			d.member.retire()
 		}
 		d.endLease()
 		close(d.closed)

@@ -32,6 +32,8 @@ type server struct {
 	leases   *serverLeases
 	sessions sessionPool
 	shows    sync.Map // table id to func(key, value []byte) external.Shown
+
+	stopAlarms func()
 }
 
 // attemptTime bounds a read or a connection attempt, so that a dead connection is replaced.
@@ -104,7 +106,7 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	m := &member{db: d, node: node, ready: make(chan struct{})}
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
-	s := &server{db: d, engine: o.Engine, stats: o.Stats, rpc: m}
+	s := &server{db: d, engine: o.Engine, stats: o.Stats, rpc: m, stopAlarms: func() {}}
 	s.sessions.busy = make(chan struct{}, maxCommits)
 	d.server, s.leases = s, newServerLeases(s, o.Lease)
 	defer func() {
@@ -130,6 +132,7 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	}
 	close(m.ready)
 	m.run(m.storeAudit)
+	s.stopAlarms = m.raiseAlarms()
 	return d, nil
 }
 
@@ -180,6 +183,7 @@ func untilSettled(ctx context.Context, d *DB, fn func(*Tx) error) error {
 
 func (s *server) close() {
 	d, m := s.db, s.rpc
+	s.stopAlarms()
 	s.leases.stop()
 	close(d.closed)
 	m.stopWork()

@@ -68,6 +68,7 @@ func (m *member) tend(ctx context.Context) {
 		}
 		r := m.roster()
 		m.look(r.rows)
+		m.resumeIfUndrained()
 		m.publishProfile(r)
 		was := stalled
 		if stalled = m.db.host().Stalled(); stalled && !was {
@@ -354,6 +355,11 @@ func (m *member) sayHowMany(rows []nodeRow) {
 
 // handOver gives away what is led here, and waits a moment for it.
 func (m *member) handOver() {
+	select {
+	case <-m.node.Done(): // nobody would hear it
+		return
+	default:
+	}
 	deadline := time.Now().Add(500 * time.Millisecond)
 	for time.Now().Before(deadline) {
 		moves := 0

@@ -57,6 +57,7 @@ type member struct {
 	trees        []supervisor.Ref // supervisors of the processes; guarded by mu until restarts have returned
 	restarts     []func()         // each waits until one of trees is no longer restarted
 
+	life       lifecycle
 	recovering atomic.Bool // see lockRecovery
 
 	mu        sync.Mutex
@@ -125,6 +126,8 @@ func (m *member) followLinks(self *banyan.Self) error {
 		switch v := v.(type) {
 		case banyan.NodeUp:
 			m.run(func(ctx context.Context) { m.meet(ctx, v.Node) })
+		case banyan.NodeDraining:
+			m.resumeIfUndrained()
 		case banyan.NodeDown:
 			if n := m.peers.number(v.Node); n != 0 {
 				m.health.note(m.ctx, n, silentTicks)

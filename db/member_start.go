@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/internal/stophook"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -61,10 +62,13 @@ type Options struct {
 
 const maxLease = time.Minute
 
-func (o *Options) defaults() error {
-	if o.OnDamage == nil {
-		o.OnDamage = func(Damage) {}
+func (o *Options) report(d Damage) {
+	if o.OnDamage != nil {
+		o.OnDamage(d)
 	}
+}
+
+func (o *Options) defaults() error {
 	if o.ReplaceAfter == 0 {
 		o.ReplaceAfter = 5 * time.Minute
 	}
@@ -96,7 +100,9 @@ func (o *Options) defaults() error {
 // files to the subdirectory "damaged", and joins as a new node. If it gives up, the error wraps [ErrDamaged].
 //
 // Errors: ErrOtherDatabase, if a node that is linked serves another database than the one in the folder; ErrLeft; that of ctx; those of Open.
-// Close the database before the node is stopped.
+//
+// When the node drains, it hands over its votes, and Undrain takes that back. If the node has a system monitor, the
+// database raises its alarms there. boot.Main closes the database; other programs close it before they stop the node.
 func Start(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
 	fs := vfs.Default
 	if o.Dir == "" {
@@ -118,8 +124,10 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	d.member, d.doze = m, doze.Of(node)
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
+	m.life.release = stophook.Add(node, stopper{m})
 	defer func() {
 		if err != nil {
+			m.life.release()
 			d.endLease()
 			close(d.closed)
 			d.reviving.Wait()
@@ -158,6 +166,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err := d.damage(); err != nil {
 		return nil, err
 	}
+	m.attach()
 	return d, nil
 }
 

@@ -42,7 +42,7 @@ func (m *member) publishProfile(r *roster) {
 
 // HandOverVotes is for a node that is about to stop. It returns when other nodes vote in its place, wherever at least
 // three of them remain, or one of two. Its replicas stay as learners, so a restart only has to catch up. The node
-// votes again after its next start. Package place calls it when a node drains.
+// votes again after its next start. A drain of package cluster does the same.
 //
 // Afterwards, if other nodes would lose a quorum without this one, Close waits for up to ten seconds until they have
 // stopped as well, or have taken over all votes.
@@ -52,8 +52,13 @@ func (d *DB) HandOverVotes(ctx context.Context) error {
 		return nil
 	}
 	m.setPhase(stopping)
+	return m.awaitVotes(ctx)
+}
+
+// awaitVotes waits until other nodes have taken all votes that they can.
+func (m *member) awaitVotes(ctx context.Context) error {
 	for m.hasVotesToGive() {
-		if err := d.rest(ctx, tick); err != nil {
+		if err := m.db.rest(ctx, tick); err != nil {
 			return fmt.Errorf("db: other nodes have not taken over the votes of this one: %w", err)
 		}
 	}

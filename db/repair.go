@@ -94,7 +94,7 @@ func (d *DB) reportDamage(log *slog.Logger) {
 		"remedy", report.Advice)
 	if m != nil {
 		m.watch.died()
-		m.options.OnDamage(report)
+		m.options.report(report)
 	}
 }
 
@@ -129,7 +129,7 @@ func repair(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options, damage
 	report := Damage{Cause: disk.Cause(damage), Advice: "the other nodes are checking their copies"}
 	log := logqueue.Of(node).With("folder", o.Dir, "error", report.Cause)
 	log.Error("db: damaged file, checking the copies on other nodes")
-	o.OnDamage(report)
+	o.report(report)
 	for wait := firstRevival; ; wait = min(2*wait, lastRevival) {
 		began, blocked := time.Now(), checkRepairSpace(fs, o.Dir)
 		if blocked == nil {
@@ -142,7 +142,7 @@ func repair(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options, damage
 		if advice != report.Advice && ctx.Err() == nil {
 			report.Advice = advice
 			log.Warn("db: repair postponed", "remedy", advice)
-			o.OnDamage(report)
+			o.report(report)
 		}
 		select {
 		case <-time.After(max(wait, time.Since(began))): // a check may read all files of the other nodes
@@ -156,6 +156,6 @@ func repair(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options, damage
 	report.Kept = fs.PathJoin(o.Dir, keptDir)
 	report.Advice = "the replicas are replaced from the other nodes: check the disk, and then delete " + report.Kept
 	log.Warn("db: damaged files moved aside, copying from other nodes", "kept", report.Kept)
-	o.OnDamage(report)
+	o.report(report)
 	return nil
 }

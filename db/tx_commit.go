@@ -34,10 +34,6 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	return err
 }
 
-// UpdateConflicts is DB.Conflicts for the program's own updates. Those of Banyan are retried, and fail in each
-// failover.
-func (internals) UpdateConflicts(d *DB) uint64 { return d.updateConflicts.Load() }
-
 // update runs a transaction of its own. Banyan's own code uses it, because it relies on the commit when it returns.
 func (d *DB) update(ctx context.Context, fn func(tx *Tx) error) error {
 	ctx, cancel := d.limit(ctx)

@@ -66,10 +66,7 @@ func (h clockHost) Members() (list []clockguard.Member) {
 
 func (h clockHost) HasLease() bool { return h.p.names.Held() }
 
-func (h clockHost) Changed() {
-	h.p.wake()
-	h.p.resumeVotes()
-}
+func (h clockHost) Changed() { h.p.wake() }
 
 // Stepped sets the timers of reminders again. They run on the monotonic clock, and may be months long.
 func (h clockHost) Stepped() {

@@ -14,16 +14,12 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // askTime is how long a node that drains waits for others to take what it has before it asks whether any of them would,
 // and how long they have to answer.
 const askTime = 500 * time.Millisecond
-
-// voteTime is how long a node that drains waits for others to vote in its place.
-const voteTime = 15 * time.Second
 
 // drainIfRemoved gives all places away once this node is being removed from the database, which will not renew its
 // lease for long.
@@ -51,9 +47,7 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 	defer resumeJobs()
 	p.linger.Store(drainLinger(ctx))
 	defer p.linger.Store(nil)
-	p.store.SetStopping(true) // votes move meanwhile
-	defer p.resumeVotes()
-	defer p.drained.Store(true)
+	p.store.SetStopping(true) // votes move meanwhile; the database's own part of the drain comes later
 	held := map[*slot]bool{}
 	for _, s := range p.slots {
 		if s.holds.Load() {
@@ -87,11 +81,6 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 		}
 	}
 	p.handedOver(ctx)
-	votes, cancel := context.WithTimeout(ctx, voteTime)
-	defer cancel()
-	if err := p.db.HandOverVotes(votes); err != nil {
-		logqueue.Of(p.node).Warn("votes were not handed over in time", "error", err)
-	}
 	finishJobs()
 	return nil
 }
@@ -117,13 +106,6 @@ func (p *Placer) unmoved(held map[*slot]bool) string {
 	}
 	slices.Sort(list)
 	return strings.Join(list, ", ")
-}
-
-// resumeVotes lets a node vote again that was drained and is back in service.
-func (p *Placer) resumeVotes() {
-	if p.drained.Load() && p.cluster.Self().State == cluster.Up && p.drained.Swap(false) {
-		p.store.SetStopping(false)
-	}
 }
 
 // handedOver reports whether this node has let go of a place, and another one has it, or there is none.

@@ -76,7 +76,6 @@ type Placer struct {
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
 	closing  atomic.Bool
-	drained  atomic.Bool // a drain has handed over the votes
 	closed   chan struct{}
 
 	restored        int64       // when the database was restored from a backup, or 0
@@ -271,7 +270,6 @@ func (p *Placer) follow(ctx context.Context) {
 		for range p.cluster.Events(ctx) {
 			p.cluster.guard.Wake()
 			p.wake()
-			p.resumeVotes()
 			p.office.reconsiderJobs()
 		}
 	})

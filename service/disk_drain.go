@@ -11,8 +11,8 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/service/internal/alarms"
 )
 
 // diskDrainTime bounds one attempt to hand over the work of a node whose disk has failed, unless -drain is longer.
@@ -44,7 +44,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 		slow := s.alarms.CheckDiskSpeed(ctx)
 		mayDrain := own == 0 && s.Cluster.Self().State == cluster.Up && !s.alone()
 		switch {
-		case mayDrain && (dead || free < alarms.DiskLow):
+		case mayDrain && (dead || free < dbhook.DiskLow):
 			own = drains.Load() + 1
 			logqueue.Of(s.Node).Warn("disk is full or has failed, draining", "free_bytes", free)
 			s.quiesce(ctx)
@@ -54,7 +54,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 			s.quiesce(ctx)
 		case own != 0 && drains.Load() > own:
 			own = 0
-		case own != 0 && !dead && (free >= alarms.DiskEnough && !slow || s.alone()) && !s.stopping(): // all disks may fail at once
+		case own != 0 && !dead && (free >= dbhook.DiskEnough && !slow || s.alone()) && !s.stopping(): // all disks may fail at once
 			own = 0
 			if s.Cluster.Undrain(ctx) == nil { // otherwise it has left
 				logqueue.Of(s.Node).Info("back in service", "free_bytes", free)

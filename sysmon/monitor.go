@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
@@ -23,6 +24,10 @@ type Monitor struct {
 	untold atomic.Uint64 // events that subscribers had no room for
 	cancel context.CancelFunc
 	done   chan struct{}
+
+	// Only the goroutine of run uses these.
+	database   *alarmhook.Database
+	ofDatabase []*source
 
 	mu      sync.Mutex
 	core    core
@@ -232,6 +237,7 @@ func (m *Monitor) look(g *gauges, now time.Time) {
 	m.mu.Lock()
 	sources := m.sources
 	m.mu.Unlock()
+	sources = append(slices.Clip(sources), m.databaseSources()...)
 	readings = append(readings, readSources(sources, now)...)
 	m.mu.Lock()
 	m.past.add(g.moment)

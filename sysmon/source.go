@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // source is a function of AddSource. It runs beside the monitor, one call at a time, so that it can neither stop nor
@@ -27,6 +29,27 @@ const (
 	sourceWait  = every / 10       // how long a look waits for its sources
 	sourceStuck = 10 * time.Second // then one that has not returned is an alarm
 )
+
+// databaseSources returns the sources of the database that runs on the node, if any.
+func (m *Monitor) databaseSources() []*source {
+	d := nodelocal.Get[*alarmhook.Database](m.node)
+	if d != m.database {
+		m.database, m.ofDatabase = d, nil
+		if d != nil {
+			m.ofDatabase = []*source{databaseSource(d.Local), databaseSource(d.Replicas)}
+		}
+	}
+	return m.ofDatabase
+}
+
+func databaseSource(read func(time.Time) []alarmhook.Reading) *source {
+	return &source{read: func(now time.Time) (list []Reading) {
+		for _, r := range read(now) {
+			list = append(list, Reading{Kind: Kind(r.Kind), On: "database", Text: r.Text, Advice: r.Advice, Over: r.Over})
+		}
+		return list
+	}}
+}
 
 // readSources asks all at once. Of one that is late or fails, what it said last still counts.
 func readSources(sources []*source, now time.Time) (list []Reading) {

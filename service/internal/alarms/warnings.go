@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -31,8 +32,8 @@ func (s *Set) watchDiskSpace() {
 
 // spaceReadings warns below a tenth of the disk, within bounds that suit very small and very large ones.
 func spaceReadings(free, size uint64) []sysmon.Reading {
-	limit := min(max(size/10, 2*DiskEnough), 5<<30)
-	if size == 0 || free < DiskLow || free >= limit+limit/10 { // a full disk has its own alarm
+	limit := min(max(size/10, 2*dbhook.DiskEnough), 5<<30)
+	if size == 0 || free < dbhook.DiskLow || free >= limit+limit/10 { // a full disk has its own alarm
 		return nil
 	}
 	return []sysmon.Reading{{Kind: diskFilling, On: "database", Over: free < limit,

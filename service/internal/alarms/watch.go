@@ -49,12 +49,9 @@ func (s *Set) Start(node *banyan.Node, m *sysmon.Monitor, stats *servicehook.Sta
 func (s *Set) WatchDatabase(c *cluster.Cluster, d *db.DB) {
 	s.cluster = c
 	s.db = d
-	s.watchDisk()
 	s.watchDiskSpace()
 	s.watchDiskSpeed()
 	s.watchServer()
-	s.watchReplicas()
-	s.watchConflicts()
 	s.watchGossip()
 	s.watchRelays()
 }

@@ -8,20 +8,18 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 // A short loss is no alarm. A majority that stays lost is one, and so is a replica far behind.
 func TestReplicaReadings(t *testing.T) {
-	var w replicaWatch
+	var w Replicas
 	for _, c := range []struct {
 		second   int64
 		unusable int
 		behind   uint64
-		want     sysmon.Kind
+		want     string
 	}{{0, 1, 0, ""}, {3, 0, 0, ""}, {7, 2, 0, ""}, {8, 2, 0, noMajority}, {9, 0, 5000, ""}, {10, 0, 10_000, replicaBehind}} {
-		var got sysmon.Kind
+		var got string
 		for _, r := range w.readings(time.Unix(c.second, 0), c.unusable, 8, c.behind) {
 			if r.Over {
 				got += r.Kind
@@ -35,19 +33,19 @@ func TestReplicaReadings(t *testing.T) {
 
 // A database that hangs is an alarm, and does not clear those that it had.
 func TestSilentDatabaseKeepsItsAlarms(t *testing.T) {
-	var w replicaWatch
-	lost := introspect.Database{Groups: []introspect.DatabaseGroup{{Voters: []banyan.Atom{"a", "b", "c"}, Alive: 1}}}
+	var w Replicas
+	lost := Database{Groups: []Group{{Voters: 3, Alive: 1}}}
 	for _, c := range []struct {
 		err  error
-		want []sysmon.Kind
+		want []string
 	}{
-		{nil, []sysmon.Kind{noMajority}},
-		{banyan.ErrTimeout, []sysmon.Kind{noMajority, databaseSilent}},
-		{banyan.ErrTimeout, []sysmon.Kind{noMajority, databaseSilent}},
+		{nil, []string{noMajority}},
+		{banyan.ErrTimeout, []string{noMajority, databaseSilent}},
+		{banyan.ErrTimeout, []string{noMajority, databaseSilent}},
 		{banyan.ErrNoProcess, nil},
 	} {
-		var got []sysmon.Kind
-		for _, r := range w.answered(time.Now(), lost, c.err) {
+		var got []string
+		for _, r := range w.Answered(time.Now(), lost, c.err) {
 			got = append(got, r.Kind)
 		}
 		if !slices.Equal(got, c.want) {

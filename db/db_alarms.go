@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"errors"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/alarms"
+	"github.com/banyan-go/banyan/db/internal/disk"
+	"github.com/banyan-go/banyan/internal/alarmhook"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+)
+
+// aliveWithin is for how long nothing may have come from a voter that counts as alive.
+const aliveWithin = 3 * time.Second
+
+// raiseAlarms offers the database's alarms to the node's system monitor, if it has one, until stop is called.
+func (m *member) raiseAlarms() (stop func()) {
+	var conflicts alarms.Conflicts
+	var replicas alarms.Replicas
+	nodelocal.Set(m.node, &alarmhook.Database{
+		Local: func(now time.Time) []alarmhook.Reading {
+			return append(conflicts.Readings(now, m.db.updateConflicts.Load()), m.readDisk()...)
+		},
+		Replicas: func(now time.Time) []alarmhook.Reading {
+			st, err := At(m.node.Name()).Status(m.ctx)
+			own, _ := nodelocal.Get[clusterhook.Reporter](m.node).Report()
+			return replicas.Answered(now, summarize(st, own), err)
+		},
+	})
+	return func() { nodelocal.Set[*alarmhook.Database](m.node, nil) }
+}
+
+func (m *member) readDisk() []alarmhook.Reading {
+	if err := m.db.Err(); err != nil {
+		return diskReadings(err, m.options.OnDamage == nil)
+	}
+	return alarms.FreeSpace(internals{}.FreeSpace(m.db))
+}
+
+// diskReadings judges the error of a database that has stopped. A program with Options.OnDamage reports damage itself.
+func diskReadings(err error, withDamage bool) []alarmhook.Reading {
+	switch {
+	case errors.Is(err, ErrDamaged) && withDamage:
+		return alarms.Damaged(disk.Cause(err))
+	case errors.Is(err, ErrDead) && !errors.Is(err, ErrDamaged):
+		return alarms.DiskFailed(err)
+	}
+	return nil
+}
+
+// summarize counts the voters of each group that this node can rely on.
+func summarize(st Status, own clusterhook.Connections) alarms.Database {
+	alive, atRisk := map[uint64]bool{}, map[uint64]bool{}
+	for _, n := range st.Nodes {
+		alive[n.Number] = n.State == "up" && n.Silent < aliveWithin
+		atRisk[n.Number] = own.Relayed[string(n.Name)] != "" || n.Number == st.Node && own.TLSProblem != ""
+	}
+	d := alarms.Database{Nodes: len(st.Nodes)}
+	for _, g := range st.Groups {
+		x := alarms.Group{Voters: len(g.Voters), Others: len(g.Learners) + g.Missing}
+		if g.Applied != 0 { // otherwise it is installing its first snapshot
+			x.Behind = g.Commit - min(g.Applied, g.Commit)
+		}
+		for _, n := range g.Voters {
+			if alive[n] {
+				x.Alive++
+			}
+			if alive[n] && atRisk[n] {
+				x.AtRisk++
+			}
+		}
+		d.Groups = append(d.Groups, x)
+	}
+	return d
+}
