@@ -412,7 +412,8 @@ func (d *DB) stopped() error {
 
 // View runs fn on the newest state, as it is at one moment that lies between the call and the return. What it reads is kept for it for as long as it
 // runs. It is checked at the end whether all of that was there at one moment; if not, fn runs again. If that has happened some times, those who write where fn reads are held up for a
-// moment, a few milliseconds, in which the view is opened.
+// moment, a few milliseconds, in which the view is opened. A long scan of a partitioned table does that after its first
+// pass, so a deadline in ctx must allow for two passes. Without one, each of the two may take 10 s.
 //
 // With the [Tx.Context] of a transaction of this database that runs on this goroutine, fn reads as a part of that.
 func (d *DB) View(ctx context.Context, fn func(tx *Tx) error) error {
@@ -424,9 +425,11 @@ func (d *DB) View(ctx context.Context, fn func(tx *Tx) error) error {
 
 // view is View that never joins another transaction.
 func (d *DB) view(ctx context.Context, fn func(tx *Tx) error) error {
+	unlimited := ctx
 	ctx, cancel := d.limit(ctx)
-	defer cancel()
+	defer func() { cancel() }()
 	var still []uint64
+	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		tx := &Tx{db: d, ctx: ctx, readOnly: true, still: still}
 		out, err := d.attempt(tx, fn)
@@ -439,7 +442,15 @@ func (d *DB) view(ctx context.Context, fn func(tx *Tx) error) error {
 		if err := d.again(ctx, tx, attempt, out); err != nil {
 			return err
 		}
-		if attempt >= holdAfter && d.server == nil && d.version() >= txn.VersionHolds {
+		if d.server != nil || d.version() < txn.VersionHolds {
+			continue
+		}
+		longScan := tx.scannedGroups() > 1 && time.Since(began) >= longScanTime
+		if longScan && still == nil { // the pass that counts gets the whole default timeout
+			cancel()
+			ctx, cancel = d.limit(unlimited)
+		}
+		if longScan || still != nil || attempt >= holdAfter {
 			still = tx.groups()
 		}
 	}

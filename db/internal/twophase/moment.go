@@ -68,15 +68,17 @@ func (c *Coordinator) holdAll(ctx context.Context, groups []uint64, id txn.Entry
 
 // records are the groups beyond those that are held in which it may be decided what is prepared in groups.
 func (c *Coordinator) records(ctx context.Context, groups, held []uint64) (more []uint64, err error) {
-	for _, g := range groups {
-		open, err := c.prepared(ctx, g)
-		if err != nil {
-			return nil, err
-		}
-		for _, h := range open {
-			if !slices.Contains(held, h.Record) && !slices.Contains(more, h.Record) {
-				more = append(more, h.Record)
-			}
+	open := make([][]txn.Holder, len(groups))
+	err = c.Each(ctx, len(groups), func(ctx context.Context, i int) (err error) { // in turn, the hold could expire
+		open[i], err = c.prepared(ctx, groups[i])
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range slices.Concat(open...) {
+		if !slices.Contains(held, h.Record) && !slices.Contains(more, h.Record) {
+			more = append(more, h.Record)
 		}
 	}
 	return more, nil
