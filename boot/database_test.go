@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -137,6 +138,7 @@ func (n *tableNode) writeAll() (err error) {
 }
 
 func TestStopsKeepTheQuorum(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startTableNodes(t, 5)
 		c.each(c.nodes[4:], (*tableNode).terminate)
@@ -150,6 +152,7 @@ func TestStopsKeepTheQuorum(t *testing.T) {
 }
 
 func TestAllNodesStopAtOnce(t *testing.T) {
+	needs.Time(t)
 	for _, count := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
 			c := startTableNodes(t, count)
@@ -159,6 +162,7 @@ func TestAllNodesStopAtOnce(t *testing.T) {
 }
 
 func TestUndrainTakesVotesBack(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := startTableNodes(t, 5)
 		n := c.nodes[4]

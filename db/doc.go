@@ -43,7 +43,7 @@
 //
 // [DB.View] runs a read-only transaction on the latest committed state. [Table.All] and [Table.Backward] scan a
 // [Range]. [Table.Dirty] reads the local replica without a transaction, and may return stale data. For RAM and DiskRAM
-// tables it reads from memory.
+// tables it reads from memory. [Table.Subscribe] notifies a process when a table has changed.
 //
 // Every node can read and write every table. A node with a replica reads locally, after asking the leader how recent
 // the replica must be. Other nodes read through the leader.
@@ -96,7 +96,8 @@
 // # Remove and update nodes
 //
 // A node can be stopped and started at any time, and all nodes may return under different names. [DB.Leave] removes a
-// running node, and [DB.Remove] a lost one. Update nodes one at a time; see docs/formats.md.
+// running node, and [DB.Remove] a lost one. A node that drains, as under boot.Main, hands over its votes.
+// Update nodes one at a time; see docs/formats.md.
 //
 // # Back up and restore
 //

@@ -120,6 +120,40 @@ func TestSubscribeAfterCoordinatorCrash(t *testing.T) {
 	})
 }
 
+// After a split, writes to the new groups are noticed as promptly as any.
+func TestSubscribeFollowsSplits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openOn(t, vfs.NewMem())
+		table := countsTable(t, d, "counts", Partitioned())
+		m := startMirror(t, banyantest.Cluster(t, banyantest.Nodes("a@sim")).Node("a@sim"), d, table)
+		pause(t.Context(), time.Second)
+		if err := d.splitAll(t.Context(), 1); err != nil {
+			t.Fatal(err)
+		}
+		pause(t.Context(), 2*tokenPoll)
+		for i := range int64(20) {
+			mustAdd(t, d, table, fmt.Sprint(i))
+			pause(t.Context(), tokenPoll/4)
+			if sum := m.sum.Load(); sum != i+1 {
+				t.Fatalf("the subscriber has seen %d of %d writes", sum, i+1)
+			}
+		}
+	})
+}
+
+// An external engine is not asked, so the test needs none.
+func TestSubscribeOnExternalEngine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &DB{server: &server{}, closed: make(chan struct{})}
+		table := &Table[string, int]{core: untypedTable{db: d, tableRef: tableRef{name: "counts", id: firstTable}}}
+		probe := banyantest.NewProbe(t, banyantest.Node(t))
+		probe.Do(func(self *banyan.Self) { table.Subscribe(self) })
+		for range 3 {
+			banyantest.Expect[Changed](probe, 2*blindPoll)
+		}
+	})
+}
+
 // gated is a server that handles notices only once its gate is open.
 type gated struct {
 	gate    *banyan.Latch
