@@ -155,6 +155,9 @@ func (o *outgoing) callAttempts(ctx context.Context, n *Node, opts []CallOption,
 		if h := t.to; h != nil && h.node != n {
 			if n == nil {
 				until = h.node.deadlineOf(ctx, callerOf(ctx), opts)
+				if o.wantsTiming(h.node) { // callVia had no node to ask
+					defer o.recordLatency(h.node, time.Now())
+				}
 			} else {
 				until = h.node.sched.At(n.sched.Time(until))
 			}

@@ -543,7 +543,8 @@ func (m *member) stopWork() {
 		wait()
 	}
 	for _, t := range slices.Backward(m.trees) {
-		_ = supervisor.Stop(m.node.Context(context.Background()), t, banyan.ErrShutdown) // gone already with a node that was stopped
+		ctx := banyan.Within(m.node.Context(context.Background()), 5*time.Second) // an operator may have suspended it
+		_ = supervisor.Stop(ctx, t, banyan.ErrShutdown)                           // gone already with a node that was stopped
 	}
 	m.work.Wait()
 }

@@ -172,8 +172,9 @@ func TestLatencyOfPlainCalls(t *testing.T) {
 			_, local := banyan.Call(a.Context(t.Context()), ref, probe{30 * time.Millisecond})
 			_, remote := banyan.Call(b.Context(t.Context()), banyan.At[*prober]("prober", "a@sim"), remoteProbe{})
 			_, routed := banyan.Call(a.Context(t.Context()), router, routedProbe{})
-			if local != nil || remote != nil || routed != nil {
-				t.Fatal(local, remote, routed)
+			_, withoutNode := banyan.Call(t.Context(), router, routedProbe{})
+			if local != nil || remote != nil || routed != nil || withoutNode != nil {
+				t.Fatal(local, remote, routed, withoutNode)
 			}
 		}
 		h := observer.New(a, observer.Options{})
@@ -194,8 +195,8 @@ func TestLatencyOfPlainCalls(t *testing.T) {
 			t.Errorf("b@sim reports %v", rows)
 		}
 		list, _ := latency.Of(a).Plain.Recent()
-		if len(list) != 2 || list[0].Count() != 10 || list[1].Count() != 10 {
-			t.Errorf("want ten local and ten routed calls, and none of Banyan's own: %v", list)
+		if len(list) != 2 || min(list[0].Count(), list[1].Count()) != 10 || list[0].Count()+list[1].Count() != 30 {
+			t.Errorf("want ten local and twenty routed calls, and none of Banyan's own: %v", list)
 		}
 
 		<-time.After(latency.Linger + time.Second)
