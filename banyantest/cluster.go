@@ -86,6 +86,7 @@ type Sim struct {
 
 // member is one node, in its present incarnation.
 type member struct {
+	network *incarnation
 	n       *banyan.Node
 	dead    bool
 	stopped chan struct{} // closed when a dead one has stopped
@@ -127,7 +128,7 @@ func seedFromEnv(t testing.TB) uint64 {
 // start starts a node, for the first time or again.
 func (s *Sim) start(name string) *banyan.Node {
 	s.t.Helper()
-	host := s.net.Host(name)
+	host := &incarnation{Host: s.net.Host(name)}
 	cfg := dist.Config{Listen: name + ":0", PollTime: -1}
 	if s.cfg.dist != nil {
 		s.cfg.dist(&cfg)
@@ -146,7 +147,7 @@ func (s *Sim) start(name string) *banyan.Node {
 	}
 	host.DozeClock().Attach(n)
 	host.DozeClock().Disturb()
-	m := &member{n: n, stopped: make(chan struct{})}
+	m := &member{n: n, network: host, stopped: make(chan struct{})}
 	s.mu.Lock()
 	s.nodes[name] = m
 	s.mu.Unlock()
@@ -298,6 +299,7 @@ func (s *Sim) end(name string, silence func()) {
 	if was {
 		s.t.Fatalf("banyantest: %s is dead already", name)
 	}
+	m.network.killed.Store(true)
 	silence()
 	s.names.forget(name)
 	ctx, cancel := context.WithCancel(context.Background())
