@@ -19,7 +19,10 @@ const (
 	stableAfter       = 10 * time.Second // uptime after which earlier failures no longer count
 	pardonAfter       = 10 * time.Minute // after which a node may try again a key that runs elsewhere
 
-	maxStarting = 1024 // constructors that run at once
+	// At most maxStarting constructors run at once. One that has run for slowStart no longer counts, because it may
+	// be waiting for a key that has not started. From then on it is also interrupted if its key moves.
+	maxStarting = 1024
+	slowStart   = time.Second
 )
 
 type phase uint8
@@ -44,8 +47,10 @@ type child struct {
 	queued    bool  // it is in agent.queued
 
 	attempt *attempt // valid from starting to stopping
-	// While it is stopping: it has been sent a retire, and the exit signal of stopAll.
+	counted bool     // it is in agent.starting
+	// Its process has been sent a retire, and an exit signal.
 	retired, interrupted bool
+	killAt               time.Time // valid while it is starting and interrupted
 
 	failures  int // in a row
 	failure   string
@@ -107,17 +112,17 @@ func (a *agent) reconcileAll(now time.Time) {
 		a.dirty[a.unconfirmed[0].key] = true
 		a.unconfirmed = a.unconfirmed[1:]
 	}
-	for len(a.queued) > 0 && a.starting < maxStarting {
-		c := a.queued[0]
-		a.queued = a.queued[1:]
-		c.queued = false
-		a.reconcile(c.key, confirmed, now)
-	}
 	if len(a.dirty) > 0 {
 		for key := range a.dirty {
 			a.reconcile(key, confirmed, now)
 		}
 		a.dirty = map[string]bool{}
+	}
+	for len(a.queued) > 0 && a.starting < maxStarting {
+		c := a.queued[0]
+		a.queued = a.queued[1:]
+		c.queued = false
+		a.reconcile(c.key, confirmed, now)
 	}
 }
 
@@ -154,6 +159,7 @@ func (a *agent) announceRun(c *child) {
 func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now time.Time) bool {
 	outdated := !bytes.Equal(c.args, args)
 	mine := s.owner == a.view.self
+	unwanted := outdated || !mine && s.ownerRun.Held
 	switch c.phase {
 	case idle:
 		if outdated || c.failures > 0 && now.Sub(c.since) >= pardonAfter {
@@ -177,8 +183,15 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		if !s.heldElsewhere && (c.granted || a.settled && c.claimedIn <= confirmed) {
 			a.startWhenDue(c, now)
 		}
+	case starting:
+		if now.Sub(c.since) >= slowStart {
+			a.uncount(c)
+			if unwanted || c.interrupted {
+				a.abortStart(c, now)
+			}
+		}
 	case running:
-		if outdated || !mine && s.ownerRun.Held {
+		if unwanted {
 			a.enter(c, stopping, now)
 			return true
 		}
@@ -229,6 +242,7 @@ func (a *agent) startWhenDue(c *child, now time.Time) {
 		c.granted = true
 		a.enter(c, starting, now)
 		a.start(c)
+		a.wakeAt(c, now.Add(slowStart))
 	case !c.queued:
 		c.queued = true
 		a.queued = append(a.queued, c)

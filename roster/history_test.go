@@ -261,8 +261,8 @@ var bugs = inject.Switched{
 	},
 	"keep a duplicate": {
 		File:    "roster/child.go",
-		Correct: "!mine && s.ownerRun.Held {",
-		Broken:  "!mine && s.ownerRun.Held && !(BUG && !s.ownerRun.PID.IsZero()) {",
+		Correct: "outdated || !mine && s.ownerRun.Held",
+		Broken:  "outdated || !mine && s.ownerRun.Held && !(BUG && !s.ownerRun.PID.IsZero())",
 	},
 	"never drop a missing node": {
 		File:    "roster/view.go",

@@ -42,7 +42,9 @@ func (t *attempt) pid() banyan.PID {
 // start runs the constructor, without waiting for it.
 func (a *agent) start(c *child) {
 	t := &attempt{}
-	c.attempt, c.retired = t, false
+	c.attempt = t
+	c.retired, c.interrupted = false, false
+	c.counted = true
 	a.starting++
 	spec := a.decl.child(c.key, c.args, func(self *banyan.Self) { t.process.Store(new(self.PID())) })
 	onCrash := banyan.OnCrash(func(r banyan.CrashReport) { t.crash.Store(&r) })
@@ -54,14 +56,45 @@ func (a *agent) start(c *child) {
 	})
 }
 
+func (a *agent) uncount(c *child) {
+	if c.counted {
+		c.counted = false
+		a.starting--
+	}
+}
+
+// abortStart cancels the context of a constructor, and kills its process after its Shutdown.
+func (a *agent) abortStart(c *child, now time.Time) {
+	pid := c.attempt.pid()
+	switch {
+	case pid.IsZero():
+		a.wakeAt(c, now.Add(stopPoll))
+	case !c.interrupted:
+		c.interrupted = true
+		c.killAt = now.Add(a.decl.shutdown)
+		_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
+		a.wakeAt(c, c.killAt)
+	case !now.Before(c.killAt):
+		a.kill(c)
+	}
+}
+
 func (a *agent) started(c *child, err error) {
-	a.starting--
+	a.uncount(c)
+	c.stopTimer()
 	a.markDirty(c.key)
-	if err != nil {
+	switch {
+	case err != nil && c.interrupted:
+		a.enter(c, idle, time.Now())
+		return
+	case err != nil:
 		a.failed(c, err)
 		return
+	case c.interrupted:
+		a.enter(c, stopping, time.Now())
+	default:
+		a.enter(c, running, time.Now())
 	}
-	a.enter(c, running, time.Now())
 	a.byPID[c.attempt.pid()] = c
 	_ = a.self.Link(c.attempt.pid()) // repeats the Exit of a process that has exited already
 }

@@ -429,3 +429,75 @@ func TestReportedDrainDuringFirstTransfer(t *testing.T) {
 		w.expectAgreement(40)
 	})
 }
+
+// More constructors than a node runs at once add and call one key of the same roster.
+func TestReportedConstructorsWaitForOneKey(t *testing.T) {
+	simulate(t, 1, three[:1], func(w *world) {
+		var failures atomic.Int64
+		w.setConstructor(func(self *banyan.Self, key string) error {
+			if key == "config" {
+				return nil
+			}
+			_ = w.jobs.Add(self, "config", job{}) // all but one find that it exists
+			_, err := banyan.Call(self, w.jobs.Of("config"), describe{})
+			if err != nil {
+				failures.Add(1)
+			}
+			return err
+		})
+		all := map[string]job{}
+		for i := range 1100 {
+			all[fmt.Sprint("k", i)] = job{}
+		}
+		w.check(w.jobs.Sync(w.on("a@sim"), loadOf(all)))
+		pass(3 * time.Second)
+		w.expectAgreement(1101)
+		if failures.Load() > 0 {
+			w.t.Errorf("%d constructors have failed", failures.Load())
+		}
+	})
+}
+
+// A node drains while its constructors wait for a service that only it cannot reach.
+func TestReportedDrainWithBlockedConstructors(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		w.setConstructor(func(self *banyan.Self, _ string) error {
+			if self.Node().Name() != "a@sim" {
+				return nil
+			}
+			<-self.Done()
+			return self.Err()
+		})
+		w.fill(30)
+		began := time.Now()
+		err := w.leave("a@sim")
+		if err != nil {
+			w.t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		pass(time.Second)
+		w.expectAgreement(30)
+	})
+}
+
+// A node restarts under its name again and again, often before the others have noticed that it was gone.
+func TestReportedRestartNextToKilledNode(t *testing.T) {
+	for name, lose := range map[string]func(*world, string){"kill": (*world).kill, "power": (*world).powerOff} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, 1, three, func(w *world) {
+				w.fill(30)
+				before := w.placement(30)
+				for _, uptime := range []time.Duration{0, 10, 30, 60, 100, 300, 1000, 0} {
+					lose(w, "a@sim")
+					w.join("a@sim")
+					pass(uptime * time.Millisecond)
+				}
+				pass(10 * time.Second)
+				w.expectAgreement(30)
+				w.expectNoOverlap()
+				if !maps.Equal(w.placement(30), before) {
+					w.t.Error("the keys have not returned to their nodes")
+				}
+			})
+		})
+	}
+}

@@ -20,7 +20,8 @@ import (
 
 // Times are counted in ticks, so that a pause of this node does not look like the silence of others.
 const (
-	maxSilence = 5 // after which a peer is missing, whatever the membership says
+	maxSilence         = 5  // after which a peer is missing, whatever the membership says
+	maxTransferSilence = 30 // the same while its whole state may be on the way
 
 	// Exactly half of the nodes cannot tell a failure of the others from a partition. They take over after this wait,
 	// which lets a node reconnect after a pause.
@@ -80,9 +81,16 @@ const (
 )
 
 func (p *peer) inSession() bool { return p.state == syncing || p.state == synced }
-func (p *peer) present() bool   { return p.inSession() && !p.suspect && p.silence < maxSilence }
+func (p *peer) present() bool   { return p.inSession() && !p.suspect && !p.silent() }
 func (p *peer) answers() bool   { return p.present() && !p.status.Stopping }
 func (p *peer) missing() bool   { return (p.inSession() || p.state == lost) && !p.present() }
+
+func (p *peer) silent() bool {
+	if p.state == syncing {
+		return p.silence >= maxTransferSilence
+	}
+	return p.silence >= maxSilence
+}
 
 // view is what one agent knows about all.
 type view struct {

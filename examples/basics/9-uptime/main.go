@@ -25,6 +25,7 @@ var (
 )
 
 func main() {
+	banyan.RegisterType[Check]("%check")
 	banyan.RegisterCall[Recent]("%recent")
 	banyan.RegisterCall[Report]("%report")
 	boot.Main(func(self *banyan.Self) (err error) {
