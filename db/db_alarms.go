@@ -10,7 +10,9 @@ import (
 	"github.com/banyan-go/banyan/db/internal/disk"
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/diskspeed"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pressure"
 )
 
 // aliveWithin is for how long nothing may have come from a voter that counts as alive.
@@ -20,9 +22,10 @@ const aliveWithin = 3 * time.Second
 func (m *member) raiseAlarms() (stop func()) {
 	var conflicts alarms.Conflicts
 	var replicas alarms.Replicas
+	var speed diskspeed.Judge
 	nodelocal.Set(m.node, &alarmhook.Database{
 		Local: func(now time.Time) []alarmhook.Reading {
-			return append(conflicts.Readings(now, m.db.updateConflicts.Load()), m.readDisk()...)
+			return append(conflicts.Readings(now, m.db.updateConflicts.Load()), m.readDisk(now, &speed)...)
 		},
 		Replicas: func(now time.Time) []alarmhook.Reading {
 			st, err := At(m.node.Name()).Status(m.ctx)
@@ -33,14 +36,24 @@ func (m *member) raiseAlarms() (stop func()) {
 	return func() { nodelocal.Set[*alarmhook.Database](m.node, nil) }
 }
 
-func (m *member) readDisk() []alarmhook.Reading {
+func (m *member) readDisk(now time.Time, speed *diskspeed.Judge) []alarmhook.Reading {
 	if err := m.db.Err(); err != nil {
-		return diskReadings(err, m.options.OnDamage == nil)
+		return diskReadings(err, !bool(nodelocal.Get[alarmhook.OwnDamageAlarm](m.node)))
 	}
-	return alarms.FreeSpace(internals{}.FreeSpace(m.db))
+	free := internals{}.FreeSpace(m.db)
+	list := append(alarms.FreeSpace(free), alarms.LowSpace(free, internals{}.DiskSize(m.db))...)
+	typical, last, pending := internals{}.SyncTime(m.db)
+	if max(typical, last) >= diskspeed.RecoveredSync {
+		internals{}.ProbeSync(m.db)
+	}
+	speed.Observe(now, max(typical, pending), pressure.Of(m.node).Delay())
+	if speed.Slow() {
+		list = append(list, alarms.SlowDisk(max(typical, pending))...)
+	}
+	return list
 }
 
-// diskReadings judges the error of a database that has stopped. A program with Options.OnDamage reports damage itself.
+// diskReadings judges the error of a database that has stopped.
 func diskReadings(err error, withDamage bool) []alarmhook.Reading {
 	switch {
 	case errors.Is(err, ErrDamaged) && withDamage:

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -190,6 +191,7 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 	if err := s.join(ctx, c.membership(name)); err != nil {
 		return err
 	}
+	nodelocal.Set(s.Node, alarmhook.OwnDamageAlarm(true))
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
 		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report,
 		Lease: c.embeddedLease, Machine: c.machine})

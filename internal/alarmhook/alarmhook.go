@@ -19,3 +19,6 @@ type Database struct {
 	// Local does not block. Replicas may, for as long as the database does not respond.
 	Local, Replicas func(now time.Time) []Reading
 }
+
+// OwnDamageAlarm is a node-local value that package service sets. Its alarm follows the progress of a repair.
+type OwnDamageAlarm bool

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/dbhook"
@@ -25,6 +26,25 @@ func FreeSpace(free uint64) []alarmhook.Reading {
 	}
 	return []alarmhook.Reading{{Kind: diskFailed, Over: free < dbhook.DiskLow,
 		Text: fmt.Sprintf("the disk is full: %d KiB are free", free>>10), Advice: diskAdvice}}
+}
+
+// LowSpace warns below a tenth of the disk, within bounds that suit very small and very large ones.
+func LowSpace(free, size uint64) []alarmhook.Reading {
+	limit := min(max(size/10, 2*dbhook.DiskEnough), 5<<30)
+	if size == 0 || free < dbhook.DiskLow || free >= limit+limit/10 { // a full disk has its own alarm
+		return nil
+	}
+	return []alarmhook.Reading{{Kind: "disk space is low", Over: free < limit,
+		Text:   fmt.Sprintf("the disk of the database has %d of %d MiB free", free>>20, size>>20),
+		Advice: "Enlarge the volume or free space on it. A service drains the node when the disk is full."}}
+}
+
+// SlowDisk reports the time of a sync on a disk that is slow.
+func SlowDisk(sync time.Duration) []alarmhook.Reading {
+	return []alarmhook.Reading{{Kind: "disk is slow", Over: true,
+		Text: fmt.Sprintf("a sync of the database's disk takes %v", sync.Round(time.Millisecond)),
+		Advice: "Check the IOPS limit and the burst balance of the volume. If most other nodes have fast disks, " +
+			"a service drains this one until its disk has recovered."}}
 }
 
 // Damaged reports a damaged file that has stopped the database.

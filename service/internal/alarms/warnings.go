@@ -8,37 +8,25 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 const (
-	diskFilling        sysmon.Kind = "disk space is low"
 	certificateExpires sysmon.Kind = "certificate expires"
 	commitsRefused     sysmon.Kind = "commits are refused"
 )
 
-func (s *Set) watchDiskSpace() {
+// measureDiskSpace updates the metrics. The database raises the alarm.
+func (s *Set) measureDiskSpace() {
 	measure := func(time.Time) []sysmon.Reading {
 		free, size := dbHooks.FreeSpace(s.db), dbHooks.DiskSize(s.db)
 		s.stats.DiskFree.Store(min(free, size))
 		s.stats.DiskSize.Store(size)
-		return spaceReadings(free, size)
+		return nil
 	}
 	measure(time.Now()) // for the first scrape
 	s.monitor.AddSource(measure)
-}
-
-// spaceReadings warns below a tenth of the disk, within bounds that suit very small and very large ones.
-func spaceReadings(free, size uint64) []sysmon.Reading {
-	limit := min(max(size/10, 2*dbhook.DiskEnough), 5<<30)
-	if size == 0 || free < dbhook.DiskLow || free >= limit+limit/10 { // a full disk has its own alarm
-		return nil
-	}
-	return []sysmon.Reading{{Kind: diskFilling, On: "database", Over: free < limit,
-		Text:   fmt.Sprintf("the disk of the database has %d of %d MiB free", free>>20, size>>20),
-		Advice: "Enlarge the volume or free space on it. The node drains when the disk is full."}}
 }
 
 // certificateInterval is how often the certificates are read and verified.

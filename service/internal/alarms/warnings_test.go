@@ -17,9 +17,9 @@ func TestWarningThresholds(t *testing.T) {
 		return certificateReadings(&x509.Certificate{NotBefore: now.Add(-age), NotAfter: now.Add(left)}, now)
 	}
 	for want, cases := range map[bool][][]sysmon.Reading{
-		true: {spaceReadings(900<<20, 10<<30), spaceReadings(50<<20, 200<<20), responseReadings(20, 400),
+		true: {responseReadings(20, 400),
 			certificate(300*day, 13*day), certificate(day, time.Hour), certificate(day, -time.Hour)},
-		false: {spaceReadings(2<<30, 10<<30), spaceReadings(50<<30, 1<<40), spaceReadings(0, 0), responseReadings(19, 19),
+		false: {responseReadings(19, 19),
 			responseReadings(40, 1000), certificate(300*day, 15*day), certificate(16*time.Hour, 8*time.Hour)},
 	} {
 		for i, list := range cases {

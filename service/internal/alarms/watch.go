@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/diskspeed"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
@@ -32,8 +33,7 @@ type Set struct {
 	placer  *place.Placer    // from WatchProcesses on
 
 	isolated atomic.Pointer[error] // see watchGossip
-	slowDisk atomic.Bool
-	disk     diskWatch // only CheckDiskSpeed uses it
+	disk     diskspeed.Judge       // only CheckDiskSpeed uses it
 }
 
 // Start adds the alarms that need only the node.
@@ -49,8 +49,7 @@ func (s *Set) Start(node *banyan.Node, m *sysmon.Monitor, stats *servicehook.Sta
 func (s *Set) WatchDatabase(c *cluster.Cluster, d *db.DB) {
 	s.cluster = c
 	s.db = d
-	s.watchDiskSpace()
-	s.watchDiskSpeed()
+	s.measureDiskSpace()
 	s.watchServer()
 	s.watchGossip()
 	s.watchRelays()
