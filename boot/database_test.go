@@ -207,3 +207,21 @@ func TestDatabaseRaisesAlarms(t *testing.T) {
 		}
 	})
 }
+
+// Released programs stop the database themselves, during the drain or when the node stops.
+func TestProgramClosesTheDatabaseItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startTableNodes(t, 3)
+		first, second := c.nodes[0], c.nodes[1]
+		first.members.OnDrain(func(ctx context.Context) error {
+			return errors.Join(first.db.HandOverVotes(ctx), first.db.Close())
+		})
+		closed := make(chan error, 1)
+		second.AtStop(func(ctx context.Context) {
+			closed <- errors.Join(second.put(0), second.db.HandOverVotes(ctx), second.db.Close())
+		})
+		c.quiet.Store(false) // the last node loses its quorum
+		harness.Check(t, errors.Join(stop(second.Context(t.Context()), second.Node), <-closed))
+		harness.Check(t, first.members.Drain(t.Context()))
+	})
+}

@@ -5,7 +5,6 @@ package boot
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"reflect"
 	"slices"
@@ -25,12 +24,17 @@ var hooks = friend.Of[banyan.Node]()
 const startGrace = 5 * time.Second
 
 // closeTime is how long a stop waits for the database to close its files.
-const closeTime = 30 * time.Second
+const closeTime = 5 * time.Second
 
 // stop stops a node that has drained. Its database works for as long as any process runs. When ctx is done, it stops
-// waiting for the trees and for other nodes.
+// waiting for the trees, for other nodes and for the database.
 func stop(ctx context.Context, node *banyan.Node) error {
 	stopTrees(ctx, node)
+	for _, r := range stophook.All(node) {
+		if started, ok := r.Started(); ok {
+			hooks.RunStopHooks(ctx, node, started) // they may use it, or close it themselves
+		}
+	}
 	for _, r := range stophook.All(node) {
 		_ = await(ctx, func() error { // after an error, the other nodes cope as they do with a crash
 			r.Retire()
@@ -41,11 +45,11 @@ func stop(ctx context.Context, node *banyan.Node) error {
 	if errors.Is(err, banyan.ErrStuck) { // a transaction may never return
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), closeTime)
+	ctx, cancel := context.WithTimeout(ctx, closeTime)
 	defer cancel()
 	for _, r := range stophook.All(node) {
-		if failed := await(ctx, r.Close); failed != nil {
-			err = errors.Join(err, fmt.Errorf("boot: close the database: %w", failed))
+		if failed := await(ctx, r.Close); failed != nil { // the next start recovers as after a crash
+			node.Logger().Warn("database was not closed", "error", failed)
 		}
 	}
 	return err

@@ -21,10 +21,11 @@ const voteTime = 15 * time.Second
 
 // lifecycle ties a member to the drain and the stop of its node.
 type lifecycle struct {
-	started  atomic.Bool // Start has succeeded
-	detach   func()      // undoes attach; set before started
-	retiring sync.Once
-	release  func() // removes the member from package stophook
+	started   atomic.Bool // Start has succeeded
+	startedAt time.Time   // set before started
+	detach    func()      // undoes attach; set before started
+	retiring  sync.Once
+	release   func() // removes the member from package stophook
 
 	mu      sync.Mutex
 	drained bool // a drain has set the phase to stopping
@@ -38,11 +39,16 @@ func (m *member) attach() {
 		stopDrains()
 		stopAlarms()
 	}
+	m.life.startedAt = time.Now()
 	m.life.started.Store(true)
 }
 
 // drain hands over the votes. A failure does not fail the drain: Close waits once more if others need this node.
 func (m *member) drain(ctx context.Context) error {
+	if !m.db.users.enter() { // an earlier step of this drain has closed it
+		return nil
+	}
+	defer m.db.users.leave()
 	m.life.mu.Lock()
 	m.life.drained = true
 	internals{}.SetStopping(m.db, true)
@@ -84,6 +90,13 @@ func (s stopper) Owns(pid banyan.PID) bool {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	return slices.ContainsFunc(s.m.trees, func(tree supervisor.Ref) bool { return tree.PID() == pid })
+}
+
+func (s stopper) Started() (time.Time, bool) {
+	if !s.m.life.started.Load() {
+		return time.Time{}, false
+	}
+	return s.m.life.startedAt, true
 }
 
 func (s stopper) Retire() {

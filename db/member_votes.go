@@ -51,7 +51,7 @@ func (d *DB) HandOverVotes(ctx context.Context) error {
 	if m == nil {
 		return nil
 	}
-	m.setPhase(stopping)
+	internals{}.SetStopping(d, true)
 	return m.awaitVotes(ctx)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 const (
@@ -90,6 +91,7 @@ func (all *feeds) prompt(id tokenID) {
 }
 
 func (f *feed) run(ctx context.Context) {
+	defer f.changes.tell() // the subscribers learn that the database has closed
 	if f.db.server != nil {
 		// Comparing the rows would miss one that a subscriber has seen, and that came and went between two polls.
 		f.ready.Open()
@@ -136,7 +138,7 @@ func (f *feed) follow(ctx context.Context, layout *txn.Layout, group uint64, pro
 		case errors.Is(err, banyan.ErrNotUnderstood):
 			answered()
 			for range oldLeaderPolls {
-				if err := f.db.rest(ctx, blindPoll); err != nil {
+				if err := f.db.rest(ctx, align.From(time.Now(), blindPoll)); err != nil { // together with the other groups
 					return err
 				}
 				f.changes.tell()

@@ -33,8 +33,8 @@ type Changed struct {
 // has one again. On PostgreSQL, and while a node of an older release leads a part of the table, a notice comes every
 // second, whether or not anything has changed.
 //
-// The subscription lasts until stop is called, the process exits, or the database is closed. A notice that is already
-// in the mailbox stays there.
+// The subscription lasts until stop is called, the process exits, or the database is closed, which causes a last
+// notice. A notice that is already in the mailbox stays there.
 func (t *Table[K, V]) Subscribe(self *banyan.Self) (stop func()) { return t.core.subscribe(self) }
 
 func (t *untypedTable) subscribe(self *banyan.Self) (stop func()) {
@@ -83,9 +83,19 @@ func (s *subscription) run(ctx context.Context) {
 			last, ok = s.send(ctx)
 			return ok
 		}
-		if !s.pace(ctx, sent) || changed.Wait(ctx) != nil {
+		closed := s.table.db.isClosed() // before the send, so that a notice follows the close
+		if !s.pace(ctx, sent) || closed || changed.Wait(ctx) != nil {
 			return
 		}
+	}
+}
+
+func (d *DB) isClosed() bool {
+	select {
+	case <-d.closed:
+		return true
+	default:
+		return false
 	}
 }
 

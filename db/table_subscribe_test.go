@@ -247,3 +247,21 @@ func spawnSubscriber(t *testing.T, node *banyan.Node, kind string, g *gated, sub
 	}
 	return pid
 }
+
+func TestSubscriberLearnsOfTheClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openOn(t, vfs.NewMem())
+		table := countsTable(t, d, "counts")
+		m := startMirror(t, banyantest.Node(t), d, table)
+		pause(t.Context(), time.Second)
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		pause(t.Context(), time.Second)
+		d.feeds.mu.Lock()
+		defer d.feeds.mu.Unlock()
+		if n := m.notices.Load(); n != 2 || len(d.feeds.tables) > 0 {
+			t.Errorf("%d notices, want 2; %d feeds are left", n, len(d.feeds.tables))
+		}
+	})
+}

@@ -6,6 +6,7 @@ package stophook
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/term"
@@ -15,6 +16,8 @@ import (
 type Resource interface {
 	// Owns reports whether a supervisor is part of the resource. It then runs until the node stops.
 	Owns(supervisor term.PID) bool
+	// Started returns when it became usable, or false if it is still starting.
+	Started() (time.Time, bool)
 	// Retire does the part of closing that needs other nodes. Processes can still use the resource afterwards.
 	Retire()
 	// Close is called after the node has stopped.
