@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/roster"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -361,6 +362,36 @@ func TestLargeRosterOnSlowNetwork(t *testing.T) {
 		w.placement(220)
 		if w.runningOn("e@sim") == 0 {
 			w.t.Error("the new node has no keys")
+		}
+	})
+}
+
+func TestStalledAgentDelaysOthersOnlyForAWhile(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		w.fill(30)
+		pass(5 * time.Second)
+		agent, _ := w.nodes["a@sim"].node.Whereis("banyan_roster_jobs")
+		w.check(banyan.Suspend(w.on("a@sim"), agent))
+		expectIs(w.t, w.jobs.Add(banyan.Within(w.on("b@sim"), 20*time.Second), "k0", job{}), roster.ErrExists)
+		w.check(w.jobs.Add(w.on("b@sim"), "new", job{}))
+		_, err := banyan.Call(w.on("c@sim"), w.jobs.Of("new"), describe{})
+		w.check(err)
+		w.check(banyan.Resume(w.on("a@sim"), agent))
+		pass(5 * time.Second)
+		w.placement(31)
+	})
+}
+
+func TestIdleRosterSendsNothing(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		w.fill(30)
+		pass(5 * time.Second)
+		node := w.nodes["a@sim"].node
+		agent, _ := node.Whereis("banyan_roster_jobs")
+		before, _ := node.Info(agent)
+		pass(time.Minute)
+		if after, _ := node.Info(agent); after.Out != before.Out {
+			w.t.Errorf("it has sent %d messages", after.Out-before.Out)
 		}
 	})
 }

@@ -116,20 +116,27 @@ func (a *agent) peerDown(down banyan.Down) {
 	}
 }
 
-// tickPeers counts a tick, and makes the next flush send heartbeats.
+// tickPeers counts a tick. The next flush repeats the question to each peer that owes an answer, and sends the clock if
+// that has changed. So an idle roster is silent, and leaves it to the membership to notice a lost node.
 func (a *agent) tickPeers() {
+	// A node that misses another needs this one's opinion of it.
+	askAll := a.members == nil || len(a.names(func(p *peer) bool { return p.present() && p.status.Missing > 0 })) > 0
 	for _, p := range a.peers {
 		p.silence++
 		if p.missing() {
 			p.missedFor++
 		}
-		if p.inSession() {
-			p.owed = max(p.owed, owedUpdate)
-		}
 		if p.state == synced && !a.keys.Covers(p.olderClock) { // it has a change whose writer did not reach this node
 			p.state = syncing
 		}
 		p.olderClock = p.clock
+		quiet := p.state == synced && p.acked >= p.asked && !p.congested && !askAll
+		if quiet {
+			p.silence = 0
+		}
+		if p.inSession() && (!quiet || p.sentVersion != a.version) {
+			p.postpone(payload{wantsAck: true})
+		}
 		if p.state == absent && p.silence == warnAfter {
 			a.log.Warn("node does not run this roster, and gets no keys", "target", string(p.name))
 		}

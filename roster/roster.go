@@ -95,7 +95,7 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 // arguments have changed. If load fails, or its result is invalid, nothing changes.
 //
 // Use it if a table or a file says which keys should run. Call it on every node: at the start, after each change of
-// the source, and every minute or so, in case a node has died with an outdated result. If another node changes one of
+// the source, and every few minutes, in case a node has died with an outdated result. If another node changes one of
 // the same keys while load runs, Sync calls load again.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
 	err := r.d.sync(ctx, func() (map[string][]byte, error) {

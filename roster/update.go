@@ -158,7 +158,7 @@ type payload struct {
 	wantsAck bool // true if there is anything else
 }
 
-// postpone keeps news for a peer whose connection is full. Its whole state replaces too much of that.
+// postpone keeps news for the next update to a peer. Its whole state replaces too much of that.
 func (p *peer) postpone(news payload) {
 	if p.unsent.runs == nil {
 		p.unsent.runs = map[string]run{}
@@ -205,6 +205,9 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		return
 	}
 	p.sent, p.owed = m.Round, owedNothing // after any other error, the next update shows the gap
+	if m.WantsAck {
+		p.asked = m.Round
+	}
 	if m.Full != nil {
 		p.sentFull = m.Round
 	}

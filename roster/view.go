@@ -46,7 +46,7 @@ type peer struct {
 	name    banyan.Atom
 	state   peerState
 	suspect bool // the membership cannot reach its node
-	silence int  // ticks since its last update, or since it was first greeted
+	silence int  // ticks for which it has owed an answer
 
 	agent   banyan.PID       // valid while it is syncing or synced
 	monitor banyan.Reference // zero while it is absent or lost, and not greeted again
@@ -61,11 +61,12 @@ type peer struct {
 	received round // its last round
 	acked    round // our last round that it has applied; 0 while it waits for our whole state
 	sent     round // our last round that was sent to it
+	asked    round // the last of those that wanted an ack
 	sentFull round // the last of those with our whole state
 	owed     owed
 
 	congested bool    // its connection was full, and nothing is sent until a sendAgain
-	unsent    payload // what was postponed for that
+	unsent    payload // for the next update
 
 	sentVersion       uint64        // of our replica, when it was last told the clock
 	clock, olderClock replica.Clock // its clock, now and at the last tick

@@ -48,7 +48,7 @@ func main() {
 // follow keeps the roster equal to the table.
 func follow(self *banyan.Self) error {
 	checks.Subscribe(self)
-	self.Every(time.Minute, db.Changed{}) // a node may die right after it has synced an outdated scan
+	self.Every(10*time.Minute, db.Changed{}) // a node may die right after it has synced an outdated scan
 	for {
 		if _, err := banyan.ReceiveOf[db.Changed](self, self); err != nil {
 			return err
