@@ -167,6 +167,10 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			c.forgetFailures()
 			return true
 		}
+		if !s.ownerRun.PID.IsZero() && s.ownerRun.Strikes == 0 { // it has recovered; the strikes only keep it there
+			c.failure = ""
+			c.delay, c.notBefore = 0, time.Time{}
+		}
 		if args != nil && mine && a.settled {
 			a.claim(c, s, now)
 			return true

@@ -10,8 +10,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
@@ -30,35 +32,40 @@ type location struct {
 	// While it does not run: its last failure, and whether it has failed repeatedly on every node.
 	failure  string
 	hopeless bool
+	failing  bool // it is hopeless, or has failed repeatedly on two nodes
 }
 
 func locationOf(args []byte, s survey) location {
 	if args == nil || !s.running.IsZero() {
 		return location{args: args, pid: s.running}
 	}
-	return location{args: args, failure: s.failure, hopeless: s.ownerRun.Strikes > 0}
+	hopeless := s.ownerRun.Strikes > 0 && s.ownerRun.Failure != ""
+	return location{args: args, failure: s.failure, hopeless: hopeless, failing: hopeless || s.strikes > 1}
 }
 
 // directory is what the agent of a roster publishes for the callers on its node, so that a call does not pass through
 // the agent. It outlives restarts of the agent.
 type directory struct {
-	mu       sync.RWMutex
-	agent    banyan.PID // zero while none runs
-	joined   bool
-	obstacle error
-	writer   banyan.Atom
-	keys     map[string]location      // nil until the first agent starts
-	waiting  map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
-	kept     *replica.Map             // from the last agent, if it has stopped in order
+	mu            sync.RWMutex
+	agent         banyan.PID // zero while none runs
+	joined        bool
+	obstacle      error
+	obstacleSince time.Time // valid if obstacle is not nil
+	writer        banyan.Atom
+	failing       map[string]bool          // the keys whose location is failing
+	keys          map[string]location      // nil until the first agent starts
+	waiting       map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
+	kept          *replica.Map             // from the last agent, if it has stopped in order
 }
 
 type directories struct{ byName sync.Map }
 
 func directoryOf(node *banyan.Node, name string) *directory {
-	all := &nodelocal.Shared[directories](node).byName
-	d, ok := all.Load(name)
+	all := nodelocal.Shared[directories](node)
+	d, ok := all.byName.Load(name)
 	if !ok {
-		d, _ = all.LoadOrStore(name, &directory{})
+		d, _ = all.byName.LoadOrStore(name, &directory{})
+		nodelocal.Set[alarmhook.Rosters](node, all.readings)
 	}
 	return d.(*directory)
 }
@@ -70,6 +77,7 @@ func (d *directory) open(agent banyan.PID) *replica.Map {
 	d.wakeAll()
 	d.agent, d.joined, d.obstacle = agent, false, nil
 	d.keys = map[string]location{}
+	d.failing = map[string]bool{}
 	keys := d.kept
 	d.kept = nil
 	if keys == nil {
@@ -97,6 +105,9 @@ func (d *directory) keep(keys *replica.Map) {
 func (d *directory) setState(joined bool, writer banyan.Atom, obstacle error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if d.obstacle == nil {
+		d.obstacleSince = time.Now()
+	}
 	d.joined, d.writer, d.obstacle = joined, writer, obstacle
 	if joined {
 		d.wake("")
@@ -120,6 +131,11 @@ func (d *directory) publish(key string, l location) {
 		delete(d.keys, key)
 	} else {
 		d.keys[key] = l
+	}
+	if l.failing {
+		d.failing[key] = true
+	} else {
+		delete(d.failing, key)
 	}
 	d.wake(key)
 }

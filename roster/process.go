@@ -147,7 +147,7 @@ func (a *agent) failed(c *child, reason error) {
 	if report == nil {
 		report = &banyan.CrashReport{PID: c.attempt.pid(), Reason: reason}
 	}
-	report.Log(a.log.With("key", c.key, "times", times), outcome)
+	report.Log(a.log.With("key", c.key, "failures", c.failures, "similar_in_roster", times), outcome)
 }
 
 // continueStop lets a process handle what has been sent to it, and kills it after its Shutdown.

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/roster"
 	"github.com/banyan-go/banyan/supervisor"
+	"github.com/banyan-go/banyan/sysmon"
 )
 
 func expectError(t *testing.T, err error, text string) {
@@ -364,5 +365,46 @@ func TestBackoffContinuesAcrossNodes(t *testing.T) {
 		if starts > 9 {
 			w.t.Errorf("%d starts in four seconds", starts)
 		}
+	})
+}
+
+func TestAlarmsLastAsLongAsTheirCause(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		monitor := sysmon.Start(w.nodes["a@sim"].node)
+		expect := func(want ...sysmon.Kind) {
+			w.t.Helper()
+			pass(time.Minute)
+			var got []sysmon.Kind
+			for _, alarm := range monitor.Alarms() {
+				if alarm.On == "roster jobs" {
+					got = append(got, alarm.Kind)
+				}
+			}
+			if !slices.Equal(got, want) {
+				w.t.Errorf("got the alarms %q, want %q", got, want)
+			}
+		}
+		w.setConstructor(func(*banyan.Self, string) error { return errors.New("no such host") })
+		w.fill(5)
+		expect("keys keep failing")
+		w.setConstructor(nil)
+		expect()
+		w.sim.Isolate("a@sim")
+		expect("roster is blocked")
+		w.sim.HealAll()
+		expect()
+	})
+}
+
+func TestRecoveredKeyFailsOverWithoutBackoff(t *testing.T) {
+	simulate(t, 1, three, func(w *world) {
+		w.setConstructor(func(*banyan.Self, string) error { return errors.New("no such host") })
+		w.fill(20)
+		pass(time.Minute)
+		w.setConstructor(nil)
+		pass(30 * time.Second)
+		w.kill("a@sim")
+		pass(200 * time.Millisecond)
+		w.placement(20)
 	})
 }

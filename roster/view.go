@@ -196,7 +196,7 @@ type survey struct {
 	heldElsewhere bool
 	running       banyan.PID // the owner's process if it has one, or else any
 	failure       string     // the owner's last one, or else that of any node
-	strikes       int        // of all nodes
+	strikes       int        // of all nodes, since the key last ran well
 }
 
 // surveyOf finds the owner of a key: of the eligible nodes on which it has failed least, the one with the highest
@@ -211,8 +211,8 @@ func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom
 		if !r.PID.IsZero() {
 			s.running = r.PID
 		}
-		s.strikes += r.Strikes
 		if r.Failure != "" {
+			s.strikes += r.Strikes
 			s.failure = r.Failure
 		}
 		if !site.eligible {

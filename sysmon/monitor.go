@@ -28,6 +28,7 @@ type Monitor struct {
 	// Only the goroutine of run uses these.
 	database   *alarmhook.Database
 	ofDatabase []*source
+	ofRosters  []*source
 
 	mu      sync.Mutex
 	core    core
@@ -237,7 +238,7 @@ func (m *Monitor) look(g *gauges, now time.Time) {
 	m.mu.Lock()
 	sources := m.sources
 	m.mu.Unlock()
-	sources = append(slices.Clip(sources), m.databaseSources()...)
+	sources = slices.Concat(sources, m.databaseSources(), m.rosterSources())
 	readings = append(readings, readSources(sources, now)...)
 	m.mu.Lock()
 	m.past.add(g.moment)

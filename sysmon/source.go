@@ -3,6 +3,7 @@
 package sysmon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -43,12 +44,22 @@ func (m *Monitor) databaseSources() []*source {
 }
 
 func databaseSource(read func(time.Time) []alarmhook.Reading) *source {
-	return &source{read: func(now time.Time) (list []Reading) {
-		for _, r := range read(now) {
-			list = append(list, Reading{Kind: Kind(r.Kind), On: "database", Text: r.Text, Advice: r.Advice, Over: r.Over})
-		}
-		return list
-	}}
+	return &source{read: func(now time.Time) []Reading { return fromHook(read(now)) }}
+}
+
+// rosterSources returns the source of the node's rosters, if it has any.
+func (m *Monitor) rosterSources() []*source {
+	if read := nodelocal.Get[alarmhook.Rosters](m.node); read != nil && m.ofRosters == nil {
+		m.ofRosters = []*source{{read: func(time.Time) []Reading { return fromHook(read()) }}}
+	}
+	return m.ofRosters
+}
+
+func fromHook(readings []alarmhook.Reading) (list []Reading) {
+	for _, r := range readings {
+		list = append(list, Reading{Kind: Kind(r.Kind), On: cmp.Or(r.On, "database"), Text: r.Text, Advice: r.Advice, Over: r.Over})
+	}
+	return list
 }
 
 // readSources asks all at once. Of one that is late or fails, what it said last still counts.

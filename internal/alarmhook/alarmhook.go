@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package alarmhook carries the alarms of a node's database to package sysmon. Neither imports the other, and either
-// may start first.
+// Package alarmhook carries the alarms of a node's database and rosters to package sysmon. They do not import each
+// other, and may start in any order.
 package alarmhook
 
 import "time"
 
-// Reading is a sysmon.Reading about the database.
+// Reading is a sysmon.Reading.
 type Reading struct {
 	Kind         string
+	On           string // "" is the database
 	Text, Advice string
 	Over         bool
 }
@@ -22,3 +23,6 @@ type Database struct {
 
 // OwnDamageAlarm is a node-local value that package service sets. Its alarm follows the progress of a repair.
 type OwnDamageAlarm bool
+
+// Rosters is a node-local value that package roster sets. It does not block.
+type Rosters func() []Reading
