@@ -170,7 +170,7 @@ func (f *feed) await(ctx context.Context, prompt <-chan struct{}, timeout time.D
 	if err := f.db.rest(ctx, tokenPause); err != nil {
 		return err
 	}
-	t := time.NewTimer(timeout)
+	t := f.db.doze.NewTimer(timeout)
 	defer t.Stop()
 	select {
 	case <-prompt:
