@@ -33,6 +33,7 @@ var releases = map[string]int{
 	"f29c4384": 39,
 	"00f144bd": 42,
 	"cf9841e8": 43,
+	"47d429b8": 44,
 }
 
 var freeze = flag.String("freeze", "", "write the current API to api/released/`commit`, which must not exist")
