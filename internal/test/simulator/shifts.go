@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/roster"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/supervisor"
@@ -27,6 +27,7 @@ const (
 // shift is the process of one row.
 type shift struct {
 	node    *node
+	pid     banyan.PID
 	key     string
 	version int
 }
@@ -39,8 +40,8 @@ func init() { banyan.RegisterCall[identifyShift]("%identify_shift") }
 
 var shifts = roster.New(shiftKind, newShift)
 
-func newShift(ctx context.Context, _ *banyan.Self, key string, version int) (*shift, error) {
-	s := &shift{nodeOf(ctx), key, version}
+func newShift(ctx context.Context, self *banyan.Self, key string, version int) (*shift, error) {
+	s := &shift{nodeOf(ctx), self.PID(), key, version}
 	w := s.node.w
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -60,7 +61,7 @@ func (s *shift) Terminate(*banyan.Self, error) {
 func (w *world) runningShifts() map[string][]*shift {
 	running := map[string][]*shift{}
 	for _, s := range w.shifts {
-		if s.node.state != nodeGone {
+		if _, alive := s.node.service.Node.Info(s.pid); alive && s.node.state != nodeGone {
 			running[s.key] = append(running[s.key], s)
 		}
 	}
@@ -75,7 +76,12 @@ func startShifts(ctx context.Context, s *service.Service) (service.Running, erro
 	}
 	n.shiftTable = table
 	follower := supervisor.Process("follower", n.followShifts)
-	return app.Start(ctx, s.Node, supervisor.New("shifts", supervisor.OneForOne, shifts.Spec(), follower))
+	tree := supervisor.New("shifts", supervisor.RestForOne, shifts.Spec(), follower)
+	_, err = friend.Of[banyan.Node]().KeepRunning(n.ctx, s.Node, shiftKind, func() (banyan.PID, error) { // faults kill it too
+		ref, err := tree.Start(s.Node)
+		return ref.PID(), err
+	})
+	return nil, err
 }
 
 func (n *node) followShifts(self *banyan.Self) error {
