@@ -85,7 +85,7 @@ func startShifts(ctx context.Context, s *service.Service) (service.Running, erro
 }
 
 func (n *node) followShifts(self *banyan.Self) error {
-	n.shiftTable.Subscribe(self)
+	defer context.AfterFunc(n.w.following, n.shiftTable.Subscribe(self))()
 	for {
 		if _, err := banyan.ReceiveOf[db.Changed](self, self); err != nil {
 			return err

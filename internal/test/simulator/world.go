@@ -58,6 +58,9 @@ type world struct {
 	// hangs is done when the executions that hang are to return.
 	hangs    context.Context
 	endHangs context.CancelFunc
+	// following is done when the subscriptions of Scenario.Shifts are to stop.
+	following    context.Context
+	endFollowing context.CancelFunc
 
 	// mu is never held while virtual time passes.
 	mu sync.Mutex
@@ -100,6 +103,8 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 		holders:    map[string][]holder{},
 		slowStarts: map[string]Duration{},
 	}
+	w.following, w.endFollowing = context.WithCancel(context.Background())
+	defer w.endFollowing()
 	w.store.lateSave = func(name string) {
 		w.locked(func() {
 			w.fail(twoHolders, []string{vault}, "a save of %s has succeeded at %v, after the next load", name, now())
@@ -164,6 +169,7 @@ func (w *world) run() []Violation {
 	if w.scenario.Shifts && len(found) == 0 {
 		found = w.awaitShifts()
 	}
+	w.endFollowing() // the polls of a subscription keep idle time from being skipped
 	// Work that a known bug keeps retrying would make idle time costly.
 	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
 		found = append(found, w.age()...)
