@@ -18,8 +18,6 @@ const (
 	// tokenPoll is how often a feed asks for a token if the leader has not prompted it. It bounds the delay of a notice
 	// after a prompt was lost, or the leader has changed.
 	tokenPoll = 2 * time.Second
-	// confirmEvery is how many of those polls are enough to find a replica that is cut off from its group.
-	confirmEvery = 8
 	// tokenPause is the shortest time between two requests to one group.
 	tokenPause = 50 * time.Millisecond
 	// blindPoll is the time between two notices where there are no tokens.
@@ -133,8 +131,7 @@ func (f *feed) followGroups(ctx context.Context) error {
 // follow reports each new token of a group. Errors need no notice: the token shows what was missed.
 func (f *feed) follow(ctx context.Context, layout *txn.Layout, group uint64, prompt <-chan struct{}, answered func()) error {
 	q := tokenCall{ID: tokenID{group, f.table.id}}
-	for polls, failures := 0, 0; ; polls++ {
-		q.Unconfirmed = polls%confirmEvery != 0 && failures == 0
+	for failures := 0; ; {
 		a, err := f.db.askToken(ctx, q)
 		wait := tokenPoll
 		switch {

@@ -147,8 +147,6 @@ type tokenCall struct {
 	Cluster uint64
 	ID      tokenID
 	Token   uint64 // that the caller has
-	// Unconfirmed lets a replica that still has Token answer without a quorum, which would wake an idle group.
-	Unconfirmed bool
 }
 
 // Call implements banyan.Query.
@@ -174,14 +172,10 @@ func (q tokenCall) Call(d *rpcServer, self *banyan.Self) (answer, error) {
 // token answers a tokenCall from a node, or with "" from this one. It fails unless this node leads the group.
 func (d *DB) token(ctx context.Context, q tokenCall, from banyan.Atom) (answer, error) {
 	l := d.localOf(q.ID.Group)
-	current := func() uint64 { return l.copies.tokens.get(q.ID, from, func() { d.promptFeed(from, q.ID) }) }
-	value := q.Token
-	if !q.Unconfirmed || current() != q.Token {
-		if _, err := l.Confirm(ctx); err != nil {
-			return answer{}, err
-		}
-		value = current()
+	if _, err := l.Confirm(ctx); err != nil {
+		return answer{}, err
 	}
+	value := l.copies.tokens.get(q.ID, from, func() { d.promptFeed(from, q.ID) })
 	v, err := l.view(ctx, true)
 	if err != nil {
 		return answer{}, err
