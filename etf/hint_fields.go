@@ -137,7 +137,10 @@ func (e *Encoder) addFields(at int, form *privateForm, p unsafe.Pointer) error {
 	if walk.nesting == maxFieldsNesting {
 		return encodeErr("values with marshalers are nested deeper than %d levels", maxFieldsNesting)
 	}
-	f.enc.hints, f.enc.private, f.enc.depth, f.enc.Banyan = &f.hints, walk, e.depth, true
+	f.enc.hints = &f.hints
+	f.enc.private = walk
+	f.enc.depth = e.depth
+	f.enc.Banyan = true
 	walk.nesting++
 	err := form.plan.enc(&f.enc, p)
 	walk.nesting--

@@ -183,7 +183,10 @@ func (s *Survey[K]) NextRound(now time.Duration) bool {
 		return false
 	}
 	s.round++
-	s.unsent, s.waiting, s.timeout, s.sawIdle = nil, 0, now, false
+	s.unsent = nil
+	s.waiting = 0
+	s.timeout = now
+	s.sawIdle = false
 	s.claiming = s.askable(now, s.best.node)
 	s.chosen = !s.claiming
 	asksAll := s.round%2 == 1
