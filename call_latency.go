@@ -30,3 +30,22 @@ func (o *outgoing) recordLatency(n *Node, began time.Time) {
 	labels := latency.Labels{Operation: latency.Call, Name: o.rec.server.String(), Detail: o.rec.name}
 	n.latency.Plain.Observe(labels, began)
 }
+
+// callTiming is the start of a call on a node. The zero value is a call that is not timed.
+type callTiming struct {
+	node  *Node
+	began time.Time
+}
+
+func (o *outgoing) startTiming(n *Node) callTiming {
+	if !o.wantsTiming(n) {
+		return callTiming{}
+	}
+	return callTiming{n, time.Now()}
+}
+
+func (o *outgoing) endTiming(t callTiming) {
+	if t.node != nil {
+		o.recordLatency(t.node, t.began)
+	}
+}

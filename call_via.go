@@ -142,6 +142,8 @@ func (o *outgoing) callAttempts(ctx context.Context, n *Node, opts []CallOption,
 	var tried []PID
 	var died error // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
 	crashes := 0
+	var timing callTiming
+	defer func() { o.endTiming(timing) }() // in the loop, it would move o to the heap
 	for {
 		attempt := Attempt{Tried: tried, node: n, until: until}
 		if ticket != nil {
@@ -155,9 +157,7 @@ func (o *outgoing) callAttempts(ctx context.Context, n *Node, opts []CallOption,
 		if h := t.to; h != nil && h.node != n {
 			if n == nil {
 				until = h.node.deadlineOf(ctx, callerOf(ctx), opts)
-				if o.wantsTiming(h.node) { // callVia had no node to ask
-					defer o.recordLatency(h.node, time.Now())
-				}
+				timing = o.startTiming(h.node) // callVia had no node to ask
 			} else {
 				until = h.node.sched.At(n.sched.Time(until))
 			}
