@@ -15,6 +15,7 @@ import (
 
 // View looks at a cluster through one of its nodes.
 type View struct {
+	//lint:ignore U1000 friend.Of uses it
 	grant
 	via  []banyan.Atom
 	last *atomic.Int32 // of via, the one that answered last
