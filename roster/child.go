@@ -50,7 +50,7 @@ type child struct {
 	counted bool     // it is in agent.starting
 	// Its process has been sent a retire, and an exit signal.
 	retired, interrupted bool
-	killAt               time.Time // valid while it is starting and interrupted
+	killAt               time.Time // zero until it is asked to exit
 
 	failures  int // in a row
 	failure   string

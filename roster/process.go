@@ -44,6 +44,7 @@ func (a *agent) start(c *child) {
 	t := &attempt{}
 	c.attempt = t
 	c.retired, c.interrupted = false, false
+	c.killAt = time.Time{}
 	c.counted = true
 	a.starting++
 	spec := a.decl.child(c.key, c.args, func(self *banyan.Self) { t.process.Store(new(self.PID())) })
@@ -152,17 +153,19 @@ func (a *agent) failed(c *child, reason error) {
 
 // continueStop lets a process handle what has been sent to it, and kills it after its Shutdown.
 func (a *agent) continueStop(c *child, now time.Time) {
-	pid := c.attempt.pid()
-	retireAt := c.since.Add(castGrace)
-	killAt := retireAt.Add(a.decl.shutdown)
-	switch {
-	case now.Before(retireAt):
+	if retireAt := c.since.Add(castGrace); now.Before(retireAt) {
 		a.wakeAt(c, retireAt)
-	case !now.Before(killAt):
+		return
+	}
+	if c.killAt.IsZero() { // not from c.since: the agent may have stalled
+		c.killAt = now.Add(a.decl.shutdown)
+	}
+	switch {
+	case !now.Before(c.killAt):
 		a.kill(c)
-	case c.retired || a.decl.retire(a.self, pid) == nil:
+	case c.retired || a.decl.retire(a.self, c.attempt.pid()) == nil:
 		c.retired = true
-		a.wakeAt(c, killAt)
+		a.wakeAt(c, c.killAt)
 	default: // its mailbox is full
 		a.wakeAt(c, now.Add(stopPoll))
 	}

@@ -408,3 +408,17 @@ func TestRecoveredKeyFailsOverWithoutBackoff(t *testing.T) {
 		w.placement(20)
 	})
 }
+
+func TestStallDoesNotUseUpTheShutdownTime(t *testing.T) {
+	simulate(t, 1, three[:1], func(w *world) {
+		w.fill(1)
+		ctx := w.on("a@sim")
+		agent, _ := w.nodes["a@sim"].node.Whereis("banyan_roster_jobs")
+		w.check(w.jobs.Remove(ctx, "k0"))
+		w.check(banyan.Suspend(ctx, agent))
+		pass(time.Minute)
+		w.check(banyan.Resume(ctx, agent))
+		pass(time.Second)
+		w.placement(0) // only Terminate records an exit
+	})
+}
