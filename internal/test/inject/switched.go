@@ -4,8 +4,12 @@ package inject
 
 import (
 	"fmt"
+	"go/parser"
+	"go/token"
+	"maps"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -24,21 +28,30 @@ func Switch(name string) string { return switchVariable + "=" + name }
 func (bugs Switched) Apply(t *testing.T) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	for key, b := range bugs {
+	for _, key := range slices.Sorted(maps.Keys(bugs)) { // in a fixed order, so that the build is cached
+		b := bugs[key]
 		name, _, _ := strings.Cut(key, "/")
 		b.Broken = strings.ReplaceAll(b.Broken, "BUG", fmt.Sprintf("(activeBug == %q)", name))
-		dir := filepath.Dir(b.apply(t, files))
+		path := b.apply(t, files)
+		clause, err := parser.ParseFile(token.NewFileSet(), path, files[path], parser.PackageClauseOnly)
+		check(t, err)
 		const source = "package %s\n\nimport \"os\"\n\nvar activeBug = os.Getenv(%q)\n"
-		files[filepath.Join(dir, "active_bug.go")] = fmt.Sprintf(source, filepath.Base(dir), switchVariable)
+		files[filepath.Join(filepath.Dir(path), "active_bug.go")] = fmt.Sprintf(source, clause.Name, switchVariable)
 	}
 	return files
+}
+
+// Overlay returns a file for the flag -overlay of the go command, with which a build has all bugs.
+func (bugs Switched) Overlay(t *testing.T) string {
+	t.Helper()
+	return overlay(t, bugs.Apply(t))
 }
 
 // Compile builds the test binary of the current directory with all bugs, and returns its path.
 func (bugs Switched) Compile(t *testing.T) string {
 	t.Helper()
 	binary := filepath.Join(t.TempDir(), "bugs.test")
-	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay(t, bugs.Apply(t)), "-o", binary)
+	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", bugs.Overlay(t), "-o", binary)
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("compile with the bugs: %v\n%s", err, out)
 	}
