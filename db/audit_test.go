@@ -52,7 +52,7 @@ func TestAuditSurvivesLossOfQuorum(t *testing.T) {
 		if got := auditedActions(p, at.Stale()); !slices.Equal(got, []string{"db upgrade ok"}) {
 			t.Errorf("without a quorum: %q", got)
 		}
-		if _, err := at.Recover(ctx, databaseName(p.dbs["n3@sim"].member.cluster)); err != nil {
+		if _, err := at.Recover(ctx, databaseName(databaseOf(p.dbs["n3@sim"]).member.cluster)); err != nil {
 			t.Fatal(err)
 		}
 		p.until(30*time.Second, "all records", func() bool {

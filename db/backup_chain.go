@@ -19,14 +19,14 @@ import (
 
 // backupChain implements dbhook.BackupChain.
 type backupChain struct {
-	db *DB
+	db *database
 	// Of the last backup that was saved.
 	marks  map[uint64]state.Mark
 	tables []backupTable
 }
 
 // NewBackupChain returns a chain without any backup.
-func (internals) NewBackupChain(d *DB) dbhook.BackupChain { return &backupChain{db: d} }
+func (internals) NewBackupChain(d *DB) dbhook.BackupChain { return &backupChain{db: databaseOf(d)} }
 
 func (c *backupChain) Next(ctx context.Context, full bool, save func(write func(io.Writer) error) error) error {
 	var marks map[uint64]state.Mark

@@ -33,7 +33,7 @@ func newChainTest(t *testing.T) *chainTest {
 	p.start(p.names...)
 	p.until(30*time.Second, "three voters everywhere", p.caughtUp(0, 3))
 	for _, d := range p.dbs {
-		p.until(10*time.Second, "a version with splits", func() bool { return d.version() >= txn.VersionSplits })
+		p.until(10*time.Second, "a version with splits", func() bool { return databaseOf(d).version() >= txn.VersionSplits })
 	}
 	d := p.dbs[p.names[0]]
 	return &chainTest{party: p, d: d, chain: internals{}.NewBackupChain(d), dir: t.TempDir()}
@@ -113,7 +113,7 @@ func TestIncrementsAddUpToAFullBackup(t *testing.T) {
 			change(small, 3, 10)
 			switch round {
 			case 2:
-				c.check(c.d.splitAll(ctx, 1))
+				c.check(databaseOf(c.d).splitAll(ctx, 1))
 			case 5:
 				c.check(c.d.Drop(ctx, "small"))
 				small = open("small")

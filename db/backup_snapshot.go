@@ -34,7 +34,7 @@ type backupTable struct {
 	def  definition
 }
 
-func (d *DB) openBackup(ctx context.Context) (*backupSnapshot, error) {
+func (d *database) openBackup(ctx context.Context) (*backupSnapshot, error) {
 	if !d.users.enter() {
 		return nil, ErrClosed
 	}

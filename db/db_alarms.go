@@ -40,11 +40,11 @@ func (m *member) readDisk(now time.Time, speed *diskspeed.Judge) []alarmhook.Rea
 	if err := m.db.Err(); err != nil {
 		return diskReadings(err, !bool(nodelocal.Get[alarmhook.OwnDamageAlarm](m.node)))
 	}
-	free := internals{}.FreeSpace(m.db)
-	list := append(alarms.FreeSpace(free), alarms.LowSpace(free, internals{}.DiskSize(m.db))...)
-	typical, last, pending := internals{}.SyncTime(m.db)
+	free := internals{}.FreeSpace(m.db.DB)
+	list := append(alarms.FreeSpace(free), alarms.LowSpace(free, internals{}.DiskSize(m.db.DB))...)
+	typical, last, pending := internals{}.SyncTime(m.db.DB)
 	if max(typical, last) >= diskspeed.RecoveredSync {
-		internals{}.ProbeSync(m.db)
+		internals{}.ProbeSync(m.db.DB)
 	}
 	speed.Observe(now, max(typical, pending), pressure.Of(m.node).Delay())
 	if speed.Slow() {

@@ -183,7 +183,7 @@ func TestCompact(t *testing.T) {
 	e := newErasure(t, d)
 	dropped, key, value := table[secret, secret](t, d, "dropped"), newSecret(), newSecret()
 	update(t, d, func(tx *Tx) error { return dropped.Put(tx, key, value) })
-	noError(t, d.state().Flush())
+	noError(t, databaseOf(d).state().Flush())
 	noError(t, d.Drop(t.Context(), "dropped"))
 	e.erased = append(e.erased, key, value)
 	for _, places := range [][]string{{"state", ".log"}, {"state"}} {
@@ -207,8 +207,8 @@ func TestCompactResolvesTransactions(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	d := openOn(t, disk)
 	e := newErasure(t, d)
-	d.left.running.Wait()
-	d.world.crash = func(step string) bool { return step == twophase.StepDecided }
+	databaseOf(d).left.running.Wait()
+	databaseOf(d).world.crash = func(step string) bool { return step == twophase.StepDecided }
 	if err := e.erase(d); !errors.Is(err, twophase.ErrCrash) {
 		t.Fatalf("the deletion returned %v", err)
 	}
@@ -227,7 +227,7 @@ func TestCompactWaitsForViews(t *testing.T) {
 		disk := vfs.NewMem()
 		d := openOn(t, disk)
 		e := newErasure(t, d)
-		v, err := d.here(groups()[1]).view(t.Context(), true)
+		v, err := databaseOf(d).here(groups()[1]).view(t.Context(), true)
 		noError(t, err)
 		noError(t, e.erase(d))
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
@@ -279,9 +279,9 @@ func newErasureParty(t *testing.T) (*party, *erasure) {
 	e := newErasure(t, p.dbs[p.names[0]])
 	for _, d := range p.dbs {
 		for _, g := range groups() {
-			noError(t, d.applyCommitted(t.Context(), d.host(), g))
+			noError(t, databaseOf(d).applyCommitted(t.Context(), databaseOf(d).host(), g))
 		}
-		noError(t, d.state().Flush())
+		noError(t, databaseOf(d).state().Flush())
 	}
 	return p, e
 }
@@ -357,7 +357,7 @@ func TestCompactNodeDown(t *testing.T) {
 		e.wantOnDisk(p.fs[down], "db", "state")
 
 		p.start(down)
-		p.until(20*time.Second, "the node is reachable", func() bool { return d.member.unreachableNote() == "" })
+		p.until(20*time.Second, "the node is reachable", func() bool { return databaseOf(d).member.unreachableNote() == "" })
 		noError(t, d.Compact(t.Context()))
 		e.wantErased(p.fs[down], "db")
 		e.wantLive(p.dbs[down])
@@ -378,7 +378,7 @@ func TestCompactOlderBuild(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := newErasureParty(t)
 		old := p.names[2]
-		if st, _ := p.dbs[old].host().Status(txn.MetaGroup); st.Leading { // the stand-in cannot serve reads
+		if st, _ := databaseOf(p.dbs[old]).host().Status(txn.MetaGroup); st.Leading { // the stand-in cannot serve reads
 			old = p.names[0]
 		}
 		node := p.sim.Node(old)

@@ -23,7 +23,7 @@ var folderFormats = []string{txn.VersionFirst: "2", txn.VersionHolds: "3", txn.V
 func readable() string { return strings.Join(folderFormats, ", ") }
 
 // markFormat gives the folder the format of a version.
-func (d *DB) markFormat(version int) error {
+func (d *database) markFormat(version int) error {
 	version = min(version, newestVersion)
 	if have := d.format.Load(); int(have) >= version {
 		return nil

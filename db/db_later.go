@@ -18,7 +18,7 @@ type later struct {
 }
 
 // later does something again and again, until it is done or the database is closed. What is left undone then is done at the next start, or by whoever meets it.
-func (d *DB) later(do func(context.Context) error) {
+func (d *database) later(do func(context.Context) error) {
 	d.left.mu.Lock()
 	defer d.left.mu.Unlock()
 	if d.left.closed {

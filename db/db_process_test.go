@@ -83,11 +83,11 @@ func child(args []string) error {
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		switch in.Text() {
 		case "leads":
-			fmt.Println("leads", len(d.member.watch.leads()))
+			fmt.Println("leads", len(databaseOf(d).member.watch.leads()))
 		case "settled":
 			n := 0
 			for _, g := range groups() {
-				if st, ok := d.host().Status(g); ok && len(st.Conf.Raft.GetVoters()) == 3 && !st.Conf.Joint() {
+				if st, ok := databaseOf(d).host().Status(g); ok && len(st.Conf.Raft.GetVoters()) == 3 && !st.Conf.Joint() {
 					n++
 				}
 			}
@@ -143,7 +143,7 @@ func child(args []string) error {
 		case "full": // groups in memory that have three voters
 			n := 0
 			for _, g := range txn.RAM.Groups() {
-				if st, ok := d.ram.host().Status(g); ok && len(st.Conf.Raft.GetVoters()) == 3 && !st.Conf.Joint() {
+				if st, ok := databaseOf(d).ram.host().Status(g); ok && len(st.Conf.Raft.GetVoters()) == 3 && !st.Conf.Joint() {
 					n++
 				}
 			}

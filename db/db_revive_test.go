@@ -124,7 +124,7 @@ func TestFullDiskOfOne(t *testing.T) {
 	revived(t, d)
 	p.until(30*time.Second, "its replicas are there", func() bool {
 		for _, g := range groups() {
-			if !d.member.watch.has(g) {
+			if !databaseOf(d).member.watch.has(g) {
 				return false
 			}
 		}
@@ -150,7 +150,7 @@ func (fs noState) MkdirAll(dir string, mode os.FileMode) error {
 // TestVainRevivalLeavesNothing: a goroutine of the log's store would not let the bubble end.
 func TestVainRevivalLeavesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, r := &DB{fs: noState{vfs.NewMem()}, dir: "db"}, &running{}
+		d, r := &database{fs: noState{vfs.NewMem()}, dir: "db"}, &running{}
 		if err := d.openDisk(r); !errors.Is(err, syscall.EIO) || r.log == nil {
 			t.Fatal(err)
 		}

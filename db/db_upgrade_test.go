@@ -41,11 +41,11 @@ func TestBackupCarriesVersion(t *testing.T) {
 
 		to := openAtVersion(t, txn.VersionHolds)
 		err := to.Restore(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-1]))
-		if !errors.Is(err, ErrBackup) || to.version() != txn.VersionHolds {
-			t.Errorf("truncated backup of version %d: error %v, database version %d", version, err, to.version())
+		if !errors.Is(err, ErrBackup) || databaseOf(to).version() != txn.VersionHolds {
+			t.Errorf("truncated backup of version %d: error %v, database version %d", version, err, databaseOf(to).version())
 		}
-		if err := to.Restore(t.Context(), &file); err != nil || to.version() != version {
-			t.Fatalf("backup of version %d: error %v, database version %d", version, err, to.version())
+		if err := to.Restore(t.Context(), &file); err != nil || databaseOf(to).version() != version {
+			t.Fatalf("backup of version %d: error %v, database version %d", version, err, databaseOf(to).version())
 		}
 		if got, _, err := table[string, int](t, to, "rows").Dirty(t.Context(), "k"); err != nil || got != 7 {
 			t.Errorf("restored row: got %d, %v, want 7", got, err)
@@ -63,7 +63,7 @@ func TestTokensOfNewDatabaseAreHigher(t *testing.T) {
 			p := newParty(t, 3, Options{})
 			p.opts.Expect = sims(p.names)
 			p.start(p.names...)
-			if err := seedTokens(t.Context(), p.dbs["n1@sim"], false); err != nil {
+			if err := seedTokens(t.Context(), databaseOf(p.dbs["n1@sim"]), false); err != nil {
 				t.Fatal(err)
 			}
 			names, pid := p.strict(p.names...)["n2@sim"], waiter(t, p.sim.Node("n2@sim"))
@@ -83,7 +83,7 @@ func TestTokensOfNewDatabaseAreHigher(t *testing.T) {
 				return add
 			}
 			before := offset()
-			if err := seedTokens(t.Context(), p.dbs["n3@sim"], false); err != nil || offset() != before {
+			if err := seedTokens(t.Context(), databaseOf(p.dbs["n3@sim"]), false); err != nil || offset() != before {
 				t.Errorf("seeding again changed the offset from %d to %d, error %v", before, offset(), err)
 			}
 		})

@@ -57,8 +57,8 @@ func TestWhoSaysNothing(t *testing.T) {
 func TestFolderOfANewerBuild(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openOn(t, fs)
-	if v := d.version(); v != newestVersion || int(d.format.Load()) != v {
-		t.Errorf("a new database has version %d, and its folder %d", v, d.format.Load())
+	if v := databaseOf(d).version(); v != newestVersion || int(databaseOf(d).format.Load()) != v {
+		t.Errorf("a new database has version %d, and its folder %d", v, databaseOf(d).format.Load())
 	}
 	if err := d.Upgrade(t.Context()); err != nil {
 		t.Error(err)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
@@ -24,7 +23,7 @@ import (
 
 // server is the part of a DB that talks to an external engine.
 type server struct {
-	db     *DB
+	db     *database
 	engine external.Engine
 	stats  *external.Stats // may be nil
 	// rpc answers Inspector. Of its fields only db, node, ctx, cluster, ready, leaving and transfers are used.
@@ -101,7 +100,7 @@ func (s *server) backOff(ctx context.Context, attempt int, cause error) error {
 
 // startExternal is Start on an external engine. It waits for the server until ctx is done.
 func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (_ *DB, err error) {
-	d := &DB{closed: make(chan struct{}), clock: liveness.NewClock()}
+	d := newDatabase()
 	d.layout.now.Store(txn.Single())
 	m := &member{db: d, node: node, ready: make(chan struct{})}
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
@@ -133,7 +132,7 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	close(m.ready)
 	m.run(m.storeAudit)
 	s.stopAlarms = m.raiseAlarms()
-	return d, nil
+	return d.DB, nil
 }
 
 func (s *server) prepare(ctx context.Context) (id uint64, err error) {
@@ -172,7 +171,7 @@ func (s *server) checkVersion(ctx context.Context) error {
 }
 
 // untilSettled repeats an idempotent transaction until it has a definite result, or ctx is done.
-func untilSettled(ctx context.Context, d *DB, fn func(*Tx) error) error {
+func untilSettled(ctx context.Context, d *database, fn func(*Tx) error) error {
 	for attempt := 0; ; attempt++ {
 		err := d.update(ctx, fn)
 		if !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrConflict) || d.pause(ctx, attempt) != nil {

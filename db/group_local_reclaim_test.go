@@ -40,7 +40,7 @@ func TestPageAfterLargeDeletion(t *testing.T) {
 				}
 			}
 			steps := func() uint64 {
-				v, err := d.here(queue.GroupOf(0)).view(t.Context(), true)
+				v, err := databaseOf(d).here(queue.GroupOf(0)).view(t.Context(), true)
 				noError(t, err)
 				defer v.close()
 				scan := txn.Scan{From: queue.at(0), To: queue.at(count), More: test.more}
@@ -74,7 +74,7 @@ func TestEmptyScanIsRepeatedOnlyAfterAWrite(t *testing.T) {
 		expectScan := func(wantRuns int, wantRead bool) {
 			t.Helper()
 			synctest.Wait()
-			v, err := d.localOf(queue.GroupOf(0)).view(t.Context(), true)
+			v, err := databaseOf(d).localOf(queue.GroupOf(0)).view(t.Context(), true)
 			noError(t, err)
 			defer v.close()
 			runs, err := v.page(t.Context(), txn.Scan{From: queue.at(0), To: queue.at(9), More: 1}, false, 1)

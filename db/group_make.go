@@ -37,7 +37,7 @@ const homeWork = ^uint64(0)
 
 // homes are the rows of groups as this process's replica of the meta group has them.
 func (m *member) homes() map[uint64]homeRow {
-	homes, err := localTable(m.db, homesTable)
+	homes, err := localTable(m.db.DB, homesTable)
 	if err != nil {
 		logqueue.Of(m.node).Error("db: the table of groups", "error", err)
 		return nil
@@ -199,7 +199,7 @@ func hopeless(conf state.Conf, home homeRow, alive map[uint64]bool) bool {
 }
 
 // keepStores changes which stores a group in memory may have replicas in: keep, if it is not nil, and without some. errUnmade: the group has begun anew.
-func (d *DB) keepStores(ctx context.Context, group, epoch uint64, keep func([]uint64) []uint64, without ...uint64) error {
+func (d *database) keepStores(ctx context.Context, group, epoch uint64, keep func([]uint64) []uint64, without ...uint64) error {
 	return d.update(ctx, func(tx *Tx) error {
 		r, err := homesTable.Get(tx, group)
 		if err != nil {
@@ -261,4 +261,4 @@ type Lost struct {
 
 // OnLost has f called when tables that are stored in RAM have lost rows, as soon as this node knows: all rows of the groups whose replicas have ended, which is all of a table that is not
 // partitioned. The table is there still, and may be written. f must not block. The result ends that.
-func (d *DB) OnLost(f func(Lost)) (remove func()) { return d.losses.add(f) }
+func (d *DB) OnLost(f func(Lost)) (remove func()) { return databaseOf(d).losses.add(f) }

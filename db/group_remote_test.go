@@ -33,7 +33,7 @@ func TestViewBehindAReplica(t *testing.T) {
 		lead, other := "", ""
 		for _, n := range p.names {
 			tabs[n] = table[int, int](t, p.dbs[n], "rows")
-			if st, _ := p.dbs[n].host().Status(txn.GroupOf(tabs[n].at(1))); st.Leading {
+			if st, _ := databaseOf(p.dbs[n]).host().Status(txn.GroupOf(tabs[n].at(1))); st.Leading {
 				lead = n
 			} else {
 				other = n
@@ -53,10 +53,10 @@ func TestViewBehindAReplica(t *testing.T) {
 		read(1)
 		goOn := make(chan struct{})
 		defer close(goOn)
-		p.dbs[other].host().Do(func(*host.Core) { <-goOn }) // the replica here falls behind
+		databaseOf(p.dbs[other]).host().Do(func(*host.Core) { <-goOn }) // the replica here falls behind
 		put(2)
 		read(2)
-		p.dbs[other].shards[group] = slowReader{p.dbs[other].shards[group].(*spread)}
+		databaseOf(p.dbs[other]).shards[group] = slowReader{databaseOf(p.dbs[other]).shards[group].(*spread)}
 		read(2)
 	})
 }

@@ -235,12 +235,12 @@ func (p *party) caughtUp(level uint8, voters int) func() bool {
 			}
 			current := 0
 			for _, d := range p.dbs {
-				if st, ok := d.engineOf(g).host().Status(g); ok && st.Leading && goals[g] == 0 {
+				if st, ok := databaseOf(d).engineOf(g).host().Status(g); ok && st.Leading && goals[g] == 0 {
 					goals[g] = st.Commit
 				}
 			}
 			for _, d := range p.dbs {
-				if st, ok := d.engineOf(g).host().Status(g); ok && st.Applied.Index >= goals[g] {
+				if st, ok := databaseOf(d).engineOf(g).host().Status(g); ok && st.Applied.Index >= goals[g] {
 					current++
 				}
 			}
@@ -273,7 +273,7 @@ func splitWithAbsentNode(t *testing.T, nodes int, killed bool) {
 	p.start(p.names...)
 	p.until(30*time.Second, "three voters everywhere", p.caughtUp(0, 3))
 	for _, d := range p.dbs {
-		p.until(10*time.Second, "a version with splits", func() bool { return d.version() >= txn.VersionSplits })
+		p.until(10*time.Second, "a version with splits", func() bool { return databaseOf(d).version() >= txn.VersionSplits })
 	}
 	for i, a := range p.names {
 		for _, b := range p.names[i+1:] {
@@ -306,7 +306,7 @@ func splitWithAbsentNode(t *testing.T, nodes int, killed bool) {
 		}
 	}
 	for level := uint8(1); level <= 2; level++ {
-		wg.Go(func() { retry("split", func() error { return splitter.splitAll(ctx, level) }) })
+		wg.Go(func() { retry("split", func() error { return databaseOf(splitter).splitAll(ctx, level) }) })
 		wg.Go(func() {
 			var b bytes.Buffer
 			retry("backup", func() error { b.Reset(); return saver.Backup(ctx, &b) })

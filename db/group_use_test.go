@@ -21,7 +21,7 @@ func TestLeadersFollowUse(t *testing.T) {
 		p.opts.Expect = sims(p.names)
 		p.start(p.names...)
 		leads := func(name string) (n int) {
-			for _, g := range p.dbs[name].member.watch.leads() {
+			for _, g := range databaseOf(p.dbs[name]).member.watch.leads() {
 				if txn.ClassOf(g) == txn.Disk {
 					n++
 				}

@@ -26,14 +26,14 @@ func TestViewOfARestartedNode(t *testing.T) {
 		d := p.dbs["n2@sim"]
 		tab := table[int, []byte](t, d, "rows")
 		update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, make([]byte, 3*pieceBytes)) })
-		ctx, server := d.member.node.Context(t.Context()), At("n1@sim").server()
+		ctx, server := databaseOf(d).member.node.Context(t.Context()), inspected(At("n1@sim"))
 		afterRestart := func() (view, uint64) {
 			if err := p.dbs["n1@sim"].Close(); err != nil {
 				t.Fatal(err)
 			}
 			p.start("n1@sim")
 			pause(ctx, 2*time.Second)
-			v, err := d.shards[txn.GroupOf(tab.at(1))].view(ctx, false)
+			v, err := databaseOf(d).shards[txn.GroupOf(tab.at(1))].view(ctx, false)
 			piece, err2 := banyan.Call(ctx, server, backupCall{})
 			if err != nil || err2 != nil {
 				t.Fatal(err, err2)
@@ -69,10 +69,10 @@ func TestLargeRowsElsewhere(t *testing.T) {
 					n++
 				}
 			}
-			d.shards[group].(*spread).behind.Store(int64(d.clock() + time.Hour)) // it is read at its leader
+			databaseOf(d).shards[group].(*spread).behind.Store(int64(databaseOf(d).clock() + time.Hour)) // it is read at its leader
 			want(t, len(rows(t, d, tab, Range[int]{}, false)), many)
 			n := 0
-			err := At("n1@sim").Rows(d.member.node.Context(t.Context()), name, "", "", func(RowText) bool { n++; return true })
+			err := At("n1@sim").Rows(databaseOf(d).member.node.Context(t.Context()), name, "", "", func(RowText) bool { n++; return true })
 			if n != many || err != nil {
 				t.Errorf("%s: a scan has %d rows, %v", name, n, err)
 			}

@@ -43,7 +43,7 @@ func (c *transport) Send(f *host.Frame) { c.send(f, isFrame) }
 // ramTransport is the transport for the host in memory.
 type ramTransport struct {
 	*transport
-	db *DB
+	db *database
 }
 
 // Send implements host.Transport. It is silent while the host on the disk is: other nodes do not call this one then,
@@ -55,7 +55,7 @@ func (c ramTransport) Send(f *host.Frame) {
 }
 
 // silent reports whether this node sends no frames, since its disk hangs or has failed.
-func (d *DB) silent() bool { return d.host().Stalled() || d.Err() != nil }
+func (d *database) silent() bool { return d.host().Stalled() || d.Err() != nil }
 
 func (c *transport) send(f *host.Frame, kind byte) {
 	light, heavy := split(f)

@@ -26,7 +26,7 @@ func TestBuried(t *testing.T) {
 	}
 	carry := func(e *txn.Entry) txn.Verdict {
 		t.Helper()
-		out, err := d.txns().Propose(t.Context(), d.shards[group], e)
+		out, err := databaseOf(d).txns().Propose(t.Context(), databaseOf(d).shards[group], e)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +42,7 @@ func TestBuried(t *testing.T) {
 			t.Fatalf("the end of session %d: %v", i, v)
 		}
 	}
-	list, err := txn.Sessions(d.state().Reader(), group)
+	list, err := txn.Sessions(databaseOf(d).state().Reader(), group)
 	if err != nil || len(list) > 1 {
 		t.Errorf("%d sessions are remembered: %v", len(list), err)
 	}
@@ -87,12 +87,12 @@ func TestProcessesFail(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx := a.member.node.Context(t.Context())
+		ctx := databaseOf(a).member.node.Context(t.Context())
 		done := 0
 		for _, d := range []*DB{a, b} {
 			killed := map[string]banyan.PID{}
-			for _, tree := range d.member.trees {
-				list, err := supervisor.Which(d.member.node.Context(t.Context()), tree)
+			for _, tree := range databaseOf(d).member.trees {
+				list, err := supervisor.Which(databaseOf(d).member.node.Context(t.Context()), tree)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -122,7 +122,7 @@ func TestProcessesFail(t *testing.T) {
 		if sum, err := total(t.Context(), a, tab); err != nil || sum != done {
 			t.Errorf("%d rows, want %d: %v", sum, done, err)
 		}
-		if err := b.member.otherDatabase(); err != nil {
+		if err := databaseOf(b).member.otherDatabase(); err != nil {
 			t.Error(err)
 		}
 	})

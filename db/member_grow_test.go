@@ -109,7 +109,7 @@ func TestGrow(t *testing.T) {
 		w.end(t, p.dbs[p.names[4]])
 		var left []uint64
 		for _, name := range p.names[:3] {
-			left = append(left, p.dbs[name].log().ID())
+			left = append(left, databaseOf(p.dbs[name]).log().ID())
 			if err := p.dbs[name].Close(); err != nil {
 				t.Error(err)
 			}
@@ -119,7 +119,7 @@ func TestGrow(t *testing.T) {
 		p.until(30*time.Second, "the sessions of the nodes that have left are ended", func() bool {
 			d := p.dbs[p.names[4]]
 			for _, g := range groups() {
-				list, err := txn.Sessions(d.state().Reader(), g)
+				list, err := txn.Sessions(databaseOf(d).state().Reader(), g)
 				if err != nil || slices.ContainsFunc(list, func(s txn.Session) bool { return slices.Contains(left, storeOf(s)) }) {
 					return false
 				}
@@ -217,7 +217,7 @@ func TestWhoCreates(t *testing.T) {
 			t.Fatalf("one that is not expected starts alone: %v", err)
 		}
 		p.start(p.names[:2]...)
-		if a, b := p.dbs[p.names[0]].cluster(), p.dbs[p.names[1]].cluster(); a != b {
+		if a, b := databaseOf(p.dbs[p.names[0]]).cluster(), databaseOf(p.dbs[p.names[1]]).cluster(); a != b {
 			t.Errorf("two databases: %x and %x", a, b)
 		}
 		other, err := open(p.fs[p.names[2]], "db")

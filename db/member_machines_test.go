@@ -129,7 +129,7 @@ func machineLoss(t *testing.T, first, machines string) {
 	}
 	spread := func(machines string) func() bool {
 		return func() bool {
-			m := p.dbs[p.names[0]].member
+			m := databaseOf(p.dbs[p.names[0]]).member
 			groups, err := m.allGroups(t.Context())
 			alive := map[uint64][]uint64{}
 			for number, g := range groups {
@@ -168,7 +168,7 @@ func machineLoss(t *testing.T, first, machines string) {
 		l.progress()
 		stop()
 		p.until(time.Minute, "every group has a quorum", func() bool {
-			r, err := p.dbs[survivor].member.resilience(t.Context())
+			r, err := databaseOf(p.dbs[survivor]).member.resilience(t.Context())
 			return err == nil && r.Tolerates >= 0
 		})
 		l.verify()

@@ -22,7 +22,7 @@ func TestAllComeBackUnderOtherNames(t *testing.T) {
 		p.start(old...)
 		// Start has waited for the copies.
 		for _, g := range groups() {
-			if st, ok := p.dbs[old[0]].host().Status(g); !ok || len(st.Conf.Raft.GetVoters()) != 3 {
+			if st, ok := databaseOf(p.dbs[old[0]]).host().Status(g); !ok || len(st.Conf.Raft.GetVoters()) != 3 {
 				t.Errorf("group %d has %d voters when the database has started", g, len(st.Conf.Raft.GetVoters()))
 			}
 		}
@@ -66,7 +66,7 @@ func TestAllComeBackUnderOtherNames(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v := d.version(); v != newestVersion {
+		if v := databaseOf(d).version(); v != newestVersion {
 			t.Errorf("a new database of three nodes has version %d", v)
 		}
 	})

@@ -21,7 +21,7 @@ import (
 // members are the nodes with a replica of a group, as its leader has it.
 func (p *party) members(group uint64) (list []uint64) {
 	for _, d := range p.dbs {
-		if st, ok := d.host().Status(group); ok && st.Leading && !st.Conf.Joint() {
+		if st, ok := databaseOf(d).host().Status(group); ok && st.Leading && !st.Conf.Joint() {
 			for _, m := range st.Conf.Members {
 				list = append(list, m.Node)
 			}
@@ -58,20 +58,20 @@ func TestReplace(t *testing.T) {
 		p.sim.Isolate(p.names[3])
 		p.dbs[p.names[3]] = nil
 		delete(p.dbs, p.names[3])
-		p.until(30*time.Second, "the silent node is replaced", p.without(silent.member.number))
+		p.until(30*time.Second, "the silent node is replaced", p.without(databaseOf(silent).member.number))
 		p.sim.HealAll()
 		p.dbs[p.names[3]] = silent
 		p.until(30*time.Second, "it is a node again", p.settled("3+1", "3+0"))
 
 		lost := p.names[0]
-		old := p.dbs[lost].member.number
+		old := databaseOf(p.dbs[lost]).member.number
 		if err := p.dbs[lost].Close(); err != nil {
 			t.Fatal(err)
 		}
 		delete(p.dbs, lost)
 		p.fs[lost] = vfs.NewMem()
 		p.start(lost)
-		if n := p.dbs[lost].member.number; n == old {
+		if n := databaseOf(p.dbs[lost]).member.number; n == old {
 			t.Errorf("a node without its disk is number %d again", n)
 		}
 		p.until(30*time.Second, "the lost store is replaced", func() bool { return p.without(old)() && p.settled("3+1", "3+0")() })
@@ -85,7 +85,7 @@ func TestStrangeFrames(t *testing.T) {
 		p := newParty(t, 2, Options{})
 		p.opts.Expect = sims(p.names)
 		p.start(p.names...)
-		a, b := p.dbs[p.names[0]].member, p.dbs[p.names[1]].member
+		a, b := databaseOf(p.dbs[p.names[0]]).member, databaseOf(p.dbs[p.names[1]]).member
 		send := func(data []byte) {
 			t.Helper()
 			if err := banyan.Cast(a.ctx, banyan.At[*frameServer](frameName, b.node.Name()), frameNote{data}); err != nil {
@@ -107,7 +107,7 @@ func TestStrangeFrames(t *testing.T) {
 		send(frame(host.Frame{From: a.number, To: b.number}, a.cluster+1))
 		p.until(5*time.Second, "six bad frames", func() bool { return b.badFrames.Load() == before+6 })
 		p.until(5*time.Second, "a stranger", func() bool { return b.otherDatabase() != nil })
-		if _, err := NewTable[string, int](t.Context(), b.db, "t"); err != nil {
+		if _, err := NewTable[string, int](t.Context(), b.db.DB, "t"); err != nil {
 			t.Error(err)
 		}
 	})
@@ -132,7 +132,7 @@ func TestBeatsPass(t *testing.T) {
 		defer cancel()
 		terms := map[uint64]uint64{}
 		for _, g := range groups() {
-			st, _ := p.dbs[p.names[0]].host().Status(g)
+			st, _ := databaseOf(p.dbs[p.names[0]]).host().Status(g)
 			terms[g] = st.Term
 		}
 		sink, err := banyan.SpawnState(p.sim.Node(p.names[1]), &hole{}, banyan.Name("hole"))
@@ -157,7 +157,7 @@ func TestBeatsPass(t *testing.T) {
 		}
 		wg.Wait()
 		for _, g := range groups() {
-			if st, _ := p.dbs[p.names[0]].host().Status(g); st.Term != terms[g] {
+			if st, _ := databaseOf(p.dbs[p.names[0]]).host().Status(g); st.Term != terms[g] {
 				t.Errorf("group %d is in term %d, was in %d", g, st.Term, terms[g])
 			}
 		}

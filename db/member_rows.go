@@ -96,7 +96,7 @@ func nodesOf(tx *Tx) (list []nodeRow, err error) {
 
 // enter gives a node with an empty store a number. A node of the same name that had another store is gone: a name has one node, so the other
 // store's process has ended, and its disk is empty. Asked again for the same store it gives the same number.
-func (d *DB) enter(ctx context.Context, name banyan.Atom, store uint64) (number uint64, nodes []nodeRow, err error) {
+func (d *database) enter(ctx context.Context, name banyan.Atom, store uint64) (number uint64, nodes []nodeRow, err error) {
 	err = d.update(ctx, func(tx *Tx) error {
 		var err error
 		if nodes, err = nodesOf(tx); err != nil {

@@ -126,7 +126,7 @@ func TestQuietLeaderDies(t *testing.T) {
 		quiet := func() bool {
 			for _, d := range p.dbs {
 				for _, g := range data {
-					if st, ok := d.engineOf(g).host().Status(g); ok && !st.Quiet {
+					if st, ok := databaseOf(d).engineOf(g).host().Status(g); ok && !st.Quiet {
 						return false
 					}
 				}
@@ -135,7 +135,7 @@ func TestQuietLeaderDies(t *testing.T) {
 		}
 		leader := func(g uint64) string {
 			for name, d := range p.dbs {
-				if st, ok := d.engineOf(g).host().Status(g); ok && st.Leading {
+				if st, ok := databaseOf(d).engineOf(g).host().Status(g); ok && st.Leading {
 					return name
 				}
 			}

@@ -34,14 +34,14 @@ func TestOriginalGoesOnAfterItsCopy(t *testing.T) {
 			func() error { return d.Update(t.Context(), func(tx *Tx) error { return one.Put(tx, 2, 2) }) },
 			func() error { return put(4) },
 		} {
-			old := d.txns().Session
-			if err := other.txns().EndSessions(t.Context(), groups(), func(s txn.Session) bool { return s == old }, true); err != nil {
+			old := databaseOf(d).txns().Session
+			if err := databaseOf(other).txns().EndSessions(t.Context(), groups(), func(s txn.Session) bool { return s == old }, true); err != nil {
 				t.Fatal(err)
 			}
 			if err := write(); err != nil {
 				t.Errorf("write %d: %v", i, err)
 			}
-			if d.txns().Session == old {
+			if databaseOf(d).txns().Session == old {
 				t.Errorf("write %d went through in a session that was ended", i)
 			}
 			if done, err := d.Outcome(t.Context(), TxID{session: old, group: txn.MetaGroup}); done || !errors.Is(err, ErrUnknown) {
@@ -58,12 +58,12 @@ func TestOriginalGoesOnAfterItsCopy(t *testing.T) {
 func TestEndedSessionOfOneProcess(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	tab := table[int, int](t, d, "rows")
-	old := d.txns().Session
-	if err := d.txns().EndSessions(t.Context(), groups(), func(s txn.Session) bool { return s == old }, true); err != nil {
+	old := databaseOf(d).txns().Session
+	if err := databaseOf(d).txns().EndSessions(t.Context(), groups(), func(s txn.Session) bool { return s == old }, true); err != nil {
 		t.Fatal(err)
 	}
 	update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, 1) })
-	if d.txns().Session == old {
+	if databaseOf(d).txns().Session == old {
 		t.Error("it went through in a session that was ended")
 	}
 }

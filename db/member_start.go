@@ -167,7 +167,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 		return nil, err
 	}
 	m.attach()
-	return d, nil
+	return d.DB, nil
 }
 
 const (

@@ -51,7 +51,7 @@ func (m *member) drain(ctx context.Context) error {
 	defer m.db.users.leave()
 	m.life.mu.Lock()
 	m.life.drained = true
-	internals{}.SetStopping(m.db, true)
+	internals{}.SetStopping(m.db.DB, true)
 	m.life.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
@@ -68,7 +68,7 @@ func (m *member) resumeIfUndrained() {
 	defer m.life.mu.Unlock()
 	if m.life.drained && !m.node.Draining(m.node.Name()) {
 		m.life.drained = false
-		internals{}.SetStopping(m.db, false)
+		internals{}.SetStopping(m.db.DB, false)
 	}
 }
 

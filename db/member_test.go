@@ -98,11 +98,11 @@ func (p *party) dump() {
 	for _, name := range p.names {
 		if d := p.dbs[name]; d != nil {
 			for _, g := range allGroups() {
-				if st, ok := d.engineOf(g).host().Status(g); ok {
+				if st, ok := databaseOf(d).engineOf(g).host().Status(g); ok {
 					p.t.Logf("%s: group %d: leading %v quiet %v replica %d lead %d term %d commit %d applied %d %s %v %v", name, g, st.Leading, st.Quiet, st.Replica, st.Lead, st.Term, st.Commit, st.Applied.Index, st.Refused, st.Conf, st.Progress)
 				}
 			}
-			p.t.Log(name, d.member.localNodes(), d.member.homes())
+			p.t.Log(name, databaseOf(d).member.localNodes(), databaseOf(d).member.homes())
 		}
 	}
 }
@@ -110,7 +110,7 @@ func (p *party) dump() {
 // shape is "voters+learners" of a group, as its leader has it; "" if nobody leads.
 func (p *party) shape(group uint64) string {
 	for _, d := range p.dbs {
-		if st, ok := d.engineOf(group).host().Status(group); ok && st.Leading && !st.Conf.Joint() {
+		if st, ok := databaseOf(d).engineOf(group).host().Status(group); ok && st.Leading && !st.Conf.Joint() {
 			return fmt.Sprintf("%d+%d", len(st.Conf.Raft.GetVoters()), len(st.Conf.Raft.GetLearners()))
 		}
 	}

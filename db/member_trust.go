@@ -101,7 +101,7 @@ func (m *member) expect(node uint64) {
 }
 
 // eachCore has both hosts run f soon.
-func (d *DB) eachCore(f func(*host.Core)) {
+func (d *database) eachCore(f func(*host.Core)) {
 	for _, e := range d.engines() {
 		e.host().Do(f)
 	}

@@ -95,7 +95,7 @@ func TestStartWaitsForCopies(t *testing.T) {
 					return
 				}
 				for _, g := range groups() {
-					if st, ok := d.host().Status(g); !ok || len(st.Conf.Raft.GetVoters()) < len(names) {
+					if st, ok := databaseOf(d).host().Status(g); !ok || len(st.Conf.Raft.GetVoters()) < len(names) {
 						t.Errorf("%s: group %d has voters %v", name, g, st.Conf.Raft.GetVoters())
 					}
 				}

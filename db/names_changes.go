@@ -35,4 +35,4 @@ func (c *changes) tell() {
 
 // Changes gives a latch that opens when this node hears of any change of a name's holder, the end of a node's life
 // included. Ask for it before WhereIs: then none is missed. It may open without a reason.
-func (n *Names) Changes() *banyan.Latch { return n.db.names.changes.wait() }
+func (n *Names) Changes() *banyan.Latch { return databaseOf(n.db).names.changes.wait() }

@@ -21,16 +21,16 @@ func TestLeaseNeedsNoTurn(t *testing.T) {
 
 		terms := map[string]uint64{}
 		for name, d := range p.dbs {
-			terms[name] = d.leases.Term()
-			ctx := d.member.node.Context(t.Context())
-			if err := banyan.Suspend(ctx, *d.member.leaseSender.Load()); err != nil {
+			terms[name] = databaseOf(d).leases.Term()
+			ctx := databaseOf(d).member.node.Context(t.Context())
+			if err := banyan.Suspend(ctx, *databaseOf(d).member.leaseSender.Load()); err != nil {
 				t.Fatal(err)
 			}
 		}
 		<-time.After(4 * lease.DefaultTTL)
 
 		for name, d := range p.dbs {
-			if !d.leases.Valid(terms[name]) {
+			if !databaseOf(d).leases.Valid(terms[name]) {
 				t.Errorf("%s has lost its lease", name)
 			}
 		}

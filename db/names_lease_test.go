@@ -50,8 +50,8 @@ func (p *party) votersOnLeases(n int) {
 	p.t.Helper()
 	p.until(20*time.Second, "the voters on leases", func() bool {
 		for _, d := range p.dbs {
-			page := d.leases.Page()
-			if page == nil || len(page.Conf.Lists) != 1 || len(page.Conf.Lists[0]) != n || !d.leases.Valid(d.leases.Term()) {
+			page := databaseOf(d).leases.Page()
+			if page == nil || len(page.Conf.Lists) != 1 || len(page.Conf.Lists[0]) != n || !databaseOf(d).leases.Valid(databaseOf(d).leases.Term()) {
 				return false
 			}
 		}
@@ -75,7 +75,7 @@ func TestSilentOrProvedDead(t *testing.T) { // not beside tests with real nodes:
 					heard <- d
 				}
 			})
-			l := p.dbs[name].leases
+			l := databaseOf(p.dbs[name]).leases
 			began := time.Now()
 			p.sim.Isolate(name)
 			if proof && !l.GiveProof() {

@@ -55,7 +55,7 @@ func confOf(tx *Tx) (lease.Conf, error) {
 }
 
 // book is the database as package liveness needs it.
-type book struct{ db *DB }
+type book struct{ db *database }
 
 // Admit implements liveness.Book.
 func (b book) Admit(ctx context.Context, number uint64, name string, lock liveness.Lock, voters uint64) (lease.Life, error) {

@@ -24,7 +24,7 @@ func TestRegisterTogether(t *testing.T) {
 		tokens, errs := make([]Token, many+1), make([]error, many+1)
 		var asked sync.WaitGroup
 		allAsked := make(chan struct{})
-		d.host().Do(func(*host.Core) { <-allAsked }) // a commit takes longer than asking
+		databaseOf(d).host().Do(func(*host.Core) { <-allAsked }) // a commit takes longer than asking
 		for i := range many + 1 {
 			asked.Go(func() { tokens[i], errs[i] = n.Register(t.Context(), fmt.Sprint("name ", i%many), holder) }) // one of them twice
 		}
@@ -113,7 +113,7 @@ func TestNamesOfSeveralPages(t *testing.T) {
 			}
 		}
 		var c nameCache
-		if err := c.load(d); err != nil || len(c.rows) != 20 {
+		if err := c.load(databaseOf(d)); err != nil || len(c.rows) != 20 {
 			t.Errorf("%d names, %v", len(c.rows), err)
 		}
 	})

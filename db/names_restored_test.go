@@ -60,7 +60,7 @@ func TestTokensRiseByRestore(t *testing.T) {
 					t.Errorf("%s finds %v for %v: %v", node, h, token, err)
 				}
 				eventually(t, time.Second, "the node has heard of "+name, func() bool { h, _ := n.WhereIs(name); return h.Token == token.Value() })
-				d.names.reload(d) // as after a start
+				databaseOf(d).names.reload(databaseOf(d)) // as after a start
 				if h, _ := n.WhereIs(name); h.Token != token.Value() {
 					t.Errorf("%s reads %v for %v", node, h, token)
 				}

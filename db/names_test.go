@@ -214,7 +214,7 @@ func TestNameOfAKilledNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		p.until(20*time.Second, "the voters on leases are three", func() bool {
-			page := p.dbs["n1@sim"].leases.Page()
+			page := databaseOf(p.dbs["n1@sim"]).leases.Page()
 			return page != nil && len(page.Conf.Lists) == 1 && len(page.Conf.Lists[0]) == 3
 		})
 		eventually(t, 5*time.Second, "the others know the name", func() bool { _, ok := n["n1@sim"].WhereIs("till"); return ok })

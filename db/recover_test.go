@@ -101,7 +101,7 @@ func TestBeginEmpty(t *testing.T) {
 		var left []*DB
 		group := txn.Disk.Groups()[3]
 		for _, name := range p.names {
-			if _, ok := p.dbs[name].host().Status(group); ok {
+			if _, ok := databaseOf(p.dbs[name]).host().Status(group); ok {
 				lost = append(lost, name)
 			} else {
 				left = append(left, p.dbs[name])
@@ -174,7 +174,7 @@ func recoverOnEachNode(t *testing.T, atOnce bool) {
 		pause(t.Context(), 3*time.Second)
 		var recovered sync.Map
 		recoverOn := func(d *DB, mayBeRefused bool) {
-			r, err := d.Recover(t.Context(), databaseName(d.cluster()))
+			r, err := d.Recover(t.Context(), databaseName(databaseOf(d).cluster()))
 			if err != nil && !errors.Is(err, ErrNotLost) && !(mayBeRefused && errors.Is(err, ErrRecovering)) {
 				t.Error(err)
 			}

@@ -90,17 +90,17 @@ func removeKept(fs vfs.FS, dir string) error {
 }
 
 // hasKept reports whether the directory may have files that a repair has replaced.
-func (d *DB) hasKept() bool {
+func (d *database) hasKept() bool {
 	_, err := d.fs.Stat(d.fs.PathJoin(d.dir, keptDir))
 	return !errors.Is(err, os.ErrNotExist)
 }
 
 // eraseKept deletes the files that a repair has replaced. It fails until the repair is complete.
-func (d *DB) eraseKept() error {
+func (d *database) eraseKept() error {
 	if !d.hasKept() {
 		return nil
 	}
-	if err := (internals{}).CaughtUp(d); err != nil {
+	if err := (internals{}).CaughtUp(d.DB); err != nil {
 		return fmt.Errorf("its damaged files are kept until the repair is complete: %w", err)
 	}
 	return removeKept(d.fs, d.dir)

@@ -17,7 +17,7 @@ import (
 
 const sealFile, sealFormat = "seal", "store %x seals %d lease %t\n"
 
-func (d *DB) seal() {
+func (d *database) seal() {
 	if n, err := d.log().Seal(); err == nil {
 		_, err := d.fs.Stat(d.fs.PathJoin(d.dir, liveness.VotesFile))
 		_ = disk.Replace(d.fs, d.dir, sealFile, fmt.Appendf(nil, sealFormat, d.log().ID(), n, err == nil))
@@ -25,7 +25,7 @@ func (d *DB) seal() {
 }
 
 // checkSeal returns ErrDamaged if the node has less than sealFile says.
-func (d *DB) checkSeal() error {
+func (d *database) checkSeal() error {
 	name := d.fs.PathJoin(d.dir, sealFile)
 	f, err := d.fs.Open(name)
 	if errors.Is(err, os.ErrNotExist) {

@@ -69,13 +69,13 @@ func wantRepair(t *testing.T, p *party, name string) {
 	t.Helper()
 	p.start(name)
 	d := p.dbs[name]
-	if d.member.number <= 3 || !d.hasKept() {
-		t.Fatalf("number %d, kept files: %v", d.member.number, d.hasKept())
+	if databaseOf(d).member.number <= 3 || !databaseOf(d).hasKept() {
+		t.Fatalf("number %d, kept files: %v", databaseOf(d).member.number, databaseOf(d).hasKept())
 	}
 	p.until(time.Minute, "caught up", func() bool { return internals{}.CaughtUp(d) == nil && p.settled("3+0", "3+0")() })
 	want(t, orPanic(total(t.Context(), d, partitioned[string, int](t, d, "rows"))), repairRows)
 	want(t, d.Compact(t.Context()), nil)
-	want(t, d.hasKept(), false)
+	want(t, databaseOf(d).hasKept(), false)
 }
 
 // wantNoRepair starts a damaged node, and checks that it gives the advice and keeps its files.
@@ -87,7 +87,7 @@ func wantNoRepair(t *testing.T, p *party, name, advice string) {
 	if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), advice) {
 		t.Fatalf("got %v, want ErrDamaged with %q", err, advice)
 	}
-	want(t, (&DB{fs: p.fs[name], dir: "db"}).hasKept(), false)
+	want(t, (&database{fs: p.fs[name], dir: "db"}).hasKept(), false)
 }
 
 func TestRepairAtStart(t *testing.T) {
@@ -148,12 +148,12 @@ func TestRepairWaitsUntilSafe(t *testing.T) {
 		"undiscovered damage": func(t *testing.T) {
 			p := repairParty(t, 3)
 			d := p.dbs["n2@sim"] // the scan opens its tables, so it does not see that spoil replaces them
-			it := orPanic(d.state().Reader().NewIter(nil))
+			it := orPanic(databaseOf(d).state().Reader().NewIter(nil))
 			for it.First(); it.Valid(); {
 				it.Next()
 			}
 			want(t, it.Close(), nil)
-			spoil(t, d.fs, "db/state", ".sst", flipBit)
+			spoil(t, databaseOf(d).fs, "db/state", ".sst", flipBit)
 			damage(t, p, "n1@sim")
 			wantNoRepair(t, p, "n1@sim", "n2@sim: verify")
 		},
@@ -240,7 +240,7 @@ func TestRepairWhileRunning(t *testing.T) {
 	spoil(t, p.shutDown("n1@sim"), "db/state", ".sst", flipBit)
 	p.start("n1@sim")
 	d := p.dbs["n1@sim"]
-	it := orPanic(d.state().Reader().NewIter(nil))
+	it := orPanic(databaseOf(d).state().Reader().NewIter(nil))
 	for it.First(); it.Valid(); {
 		it.Next()
 	}

@@ -32,7 +32,8 @@ func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 	return nil
 }
 
-func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row[K, V]) Row[L, W], options []TableOption) error {
+func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Row[K, V]) Row[L, W], options []TableOption) error {
+	d := databaseOf(db)
 	to := new(Table[L, W])
 	want, err := to.describe(options)
 	if err != nil {
@@ -53,7 +54,7 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 		if err == nil {
 			from.core.bind(old)
 			to.core.bind(staged)
-			err = convertRows(ctx, d, from, to, f)
+			err = convertRows(ctx, d.DB, from, to, f)
 		}
 		if err == nil {
 			err = d.update(ctx, func(tx *Tx) error {
@@ -80,7 +81,7 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 	const page = 200
 	for next := (Range[K]{}); ; {
 		var rows []Row[K, V]
-		err := d.view(ctx, func(tx *Tx) error {
+		err := databaseOf(d).view(ctx, func(tx *Tx) error {
 			rows = nil
 			for r, err := range from.All(tx, next) {
 				if err != nil {
@@ -114,7 +115,7 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 
 // createAll writes rows that must not be there yet.
 func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[K, V]) error {
-	return d.update(ctx, func(tx *Tx) error {
+	return databaseOf(d).update(ctx, func(tx *Tx) error {
 		for _, r := range rows {
 			if err := t.Create(tx, r.Key, r.Value); errors.Is(err, ErrExists) {
 				return fmt.Errorf("%w: two rows get the key %v", ErrType, r.Key)
@@ -128,7 +129,7 @@ func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[
 
 // closeTable takes a table's marks away, so that no transaction that uses it commits any more. It is done if the table
 // is as it is wanted.
-func (d *DB) closeTable(ctx context.Context, name string, key keyCodec, want definition) (ref tableRef, done bool, err error) {
+func (d *database) closeTable(ctx context.Context, name string, key keyCodec, want definition) (ref tableRef, done bool, err error) {
 	err = d.update(ctx, func(tx *Tx) error {
 		b, ok, err := tx.get(definitionKey(name))
 		if err == nil && !ok {

@@ -31,7 +31,7 @@ func (tx *Tx) checkAdded(key []byte) error {
 	if len(key) == 0 || !slices.ContainsFunc(tx.sorted(), func(p *part) bool { return p.writes[string(key)].Add }) {
 		return nil
 	}
-	err := tx.db.view(tx.ctx, func(view *Tx) error {
+	err := databaseOf(tx.db).view(tx.ctx, func(view *Tx) error {
 		value, _, err := view.get(key)
 		if err == nil {
 			_, err = txn.Sum(value, 0)

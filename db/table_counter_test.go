@@ -16,7 +16,7 @@ func TestAddersDoNotConflict(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	counts := partitioned[string, int](t, d, "counts", Partitioned())
 	other := partitioned[int, int](t, d, "other", Partitioned())
-	d.left.running.Wait()
+	databaseOf(d).left.running.Wait()
 	var mu sync.Mutex
 	runs := 0
 	var wg sync.WaitGroup
@@ -50,7 +50,7 @@ func TestAddInATransaction(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	tb := partitioned[string, int](t, d, "t", Partitioned())
 	update(t, d, func(tx *Tx) error { return errors.Join(tb.Put(tx, "a", 10), tb.Put(tx, "b", 10), tb.Put(tx, "c", 10)) })
-	d.left.running.Wait() // or the function below might begin on less, and run again
+	databaseOf(d).left.running.Wait() // or the function below might begin on less, and run again
 	update(t, d, func(tx *Tx) error {
 		err := errors.Join(Add(tx, tb, "a", 1), Add(tx, tb, "a", 2), tb.Delete(tx, "b"), Add(tx, tb, "b", 5), tb.Put(tx, "c", 1), Add(tx, tb, "c", 1),
 			Add(tx, tb, "d", -4))

@@ -138,7 +138,7 @@ func TestDirtyWhileReplaced(t *testing.T) {
 	}
 	for range 200 {
 		for _, g := range txn.Disk.Groups() {
-			d.engine.copies.Replaced(g)
+			databaseOf(d).engine.copies.Replaced(g)
 		}
 	}
 	close(stop)

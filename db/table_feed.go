@@ -34,7 +34,7 @@ type feeds struct {
 
 // feed follows the changes of one table.
 type feed struct {
-	db      *DB
+	db      *database
 	table   tableRef
 	changes changes
 	ready   banyan.Latch // opens when all groups have answered
@@ -52,14 +52,14 @@ func (all *feeds) acquire(t *untypedTable) (f *feed, release func()) {
 	f = all.tables[t.id]
 	if f == nil {
 		ctx, cancel := context.WithCancel(context.Background())
-		f = &feed{db: t.db, table: t.tableRef, cancel: cancel}
+		f = &feed{db: databaseOf(t.db), table: t.tableRef, cancel: cancel}
 		if all.tables == nil {
 			all.tables = map[uint32]*feed{}
 		}
 		all.tables[t.id] = f
-		if t.db.users.enter() {
+		if databaseOf(t.db).users.enter() {
 			go func() {
-				defer t.db.users.leave()
+				defer databaseOf(t.db).users.leave()
 				f.run(ctx)
 			}()
 		} else {
@@ -184,7 +184,7 @@ func (f *feed) await(ctx context.Context, prompt <-chan struct{}, timeout time.D
 }
 
 // askToken asks the leader of a group, wherever that is.
-func (d *DB) askToken(ctx context.Context, q tokenCall) (a answer, err error) {
+func (d *database) askToken(ctx context.Context, q tokenCall) (a answer, err error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
 	defer cancel()
 	here := func(ctx context.Context) (err error) {

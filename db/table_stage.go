@@ -14,7 +14,7 @@ import (
 // a time, that of whoever came last. Tables are told apart by their numbers, which are never used again.
 
 // stage makes an empty staged table for a name, in place of the one that may be there, if check allows it.
-func (d *DB) stage(ctx context.Context, name string, def definition, check func(*Tx) error) (tableRef, error) {
+func (d *database) stage(ctx context.Context, name string, def definition, check func(*Tx) error) (tableRef, error) {
 	return d.defineAfter(ctx, name+halfRestored, def, func(tx *Tx) error {
 		if err := check(tx); err != nil {
 			return err

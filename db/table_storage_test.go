@@ -38,7 +38,7 @@ func TestStorage(t *testing.T) {
 			t.Errorf("%v is opened as %v: %v", kinds[i], kinds[(i+1)%3], err)
 		}
 	}
-	d.left.running.Wait()
+	databaseOf(d).left.running.Wait()
 	after := fs.CrashClone(vfs.CrashCloneCfg{})
 	d.Close()
 	d = openOn(t, after)
@@ -83,9 +83,9 @@ func TestDirty(t *testing.T) {
 		update(t, d, func(tx *Tx) error { return errors.Join(tb.Put(tx, 1, 11), tb.Delete(tx, 2), Add(tx, tb, 3, 5)) })
 		want(t, read(tb), "[1=11 3=5]")
 		if s == DiskRAM { // as another process would find it
-			d.copies.mu.Lock()
-			clear(d.copies.tables)
-			d.copies.mu.Unlock()
+			databaseOf(d).copies.mu.Lock()
+			clear(databaseOf(d).copies.tables)
+			databaseOf(d).copies.mu.Unlock()
 			again := partitioned[int, int](t, d, s.String(), Stored(s))
 			want(t, read(again), "[1=11 3=5]")
 			tb = again
@@ -93,7 +93,7 @@ func TestDirty(t *testing.T) {
 		if err := d.Drop(t.Context(), s.String()); err != nil {
 			t.Fatal(err)
 		}
-		d.left.running.Wait()
+		databaseOf(d).left.running.Wait()
 		_, _, err := tb.Dirty(t.Context(), 1)
 		want(t, errors.Is(err, ErrNoTable), true)
 	}
@@ -113,14 +113,14 @@ func TestCopyKeepsUp(t *testing.T) {
 		}
 	})
 	for range 20 {
-		d.copies.mu.Lock()
-		clear(d.copies.tables)
-		d.copies.mu.Unlock()
-		if _, err := d.copies.table(&tb.core.tableRef); err != nil {
+		databaseOf(d).copies.mu.Lock()
+		clear(databaseOf(d).copies.tables)
+		databaseOf(d).copies.mu.Unlock()
+		if _, err := databaseOf(d).copies.table(&tb.core.tableRef); err != nil {
 			t.Error(err)
 		}
 	}
-	last, err := d.copies.table(&tb.core.tableRef)
+	last, err := databaseOf(d).copies.table(&tb.core.tableRef)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,8 @@ const (
 )
 
 func (s *subscription) run(ctx context.Context) {
-	f, release := s.table.db.feeds.acquire(s.table)
+	d := databaseOf(s.table.db)
+	f, release := d.feeds.acquire(s.table)
 	defer release()
 	first, cancel := context.WithTimeout(ctx, firstNoticeWait)
 	_ = f.ready.Wait(first) // the notice is sent in any case
@@ -83,14 +84,14 @@ func (s *subscription) run(ctx context.Context) {
 			last, ok = s.send(ctx)
 			return ok
 		}
-		closed := s.table.db.isClosed() // before the send, so that a notice follows the close
+		closed := d.isClosed() // before the send, so that a notice follows the close
 		if !s.pace(ctx, sent) || closed || changed.Wait(ctx) != nil {
 			return
 		}
 	}
 }
 
-func (d *DB) isClosed() bool {
+func (d *database) isClosed() bool {
 	select {
 	case <-d.closed:
 		return true
@@ -102,7 +103,7 @@ func (d *DB) isClosed() bool {
 // pace calls done with exponential backoff until it returns true. It returns false if the subscription is over.
 func (s *subscription) pace(ctx context.Context, done func() bool) bool {
 	for wait := time.Millisecond; !done(); wait = min(2*wait, maxMailboxPoll) {
-		if s.table.db.rest(ctx, wait) != nil {
+		if databaseOf(s.table.db).rest(ctx, wait) != nil {
 			return false
 		}
 	}

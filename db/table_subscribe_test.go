@@ -37,7 +37,7 @@ func startMirror(t testing.TB, node *banyan.Node, d *DB, table *Table[string, in
 				t.Errorf("notice for %q, want %q", c.Table, table.Name())
 			}
 			sum, err := total(self, d, table)
-			for errors.Is(err, ErrNoQuorum) && d.rest(self, tick) == nil {
+			for errors.Is(err, ErrNoQuorum) && databaseOf(d).rest(self, tick) == nil {
 				sum, err = total(self, d, table)
 			}
 			m.dropped.Store(errors.Is(err, ErrNoTable))
@@ -111,7 +111,7 @@ func TestSubscribeAfterCoordinatorCrash(t *testing.T) {
 		other := countsTable(t, d, "other")
 		m := startMirror(t, p.sim.Node(p.names[0]), d, table)
 		pause(t.Context(), time.Second)
-		d.world.crash = func(step string) bool { return step == twophase.StepDecided }
+		databaseOf(d).world.crash = func(step string) bool { return step == twophase.StepDecided }
 		err := d.Update(t.Context(), func(tx *Tx) error { return errors.Join(table.Put(tx, "a", 7), other.Put(tx, "a", 1)) })
 		if !errors.Is(err, twophase.ErrCrash) {
 			t.Fatal(err)
@@ -127,7 +127,7 @@ func TestSubscribeFollowsSplits(t *testing.T) {
 		table := countsTable(t, d, "counts", Partitioned())
 		m := startMirror(t, banyantest.Cluster(t, banyantest.Nodes("a@sim")).Node("a@sim"), d, table)
 		pause(t.Context(), time.Second)
-		if err := d.splitAll(t.Context(), 1); err != nil {
+		if err := databaseOf(d).splitAll(t.Context(), 1); err != nil {
 			t.Fatal(err)
 		}
 		pause(t.Context(), 2*tokenPoll)
@@ -144,8 +144,9 @@ func TestSubscribeFollowsSplits(t *testing.T) {
 // An external engine is not asked, so the test needs none.
 func TestSubscribeOnExternalEngine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &DB{server: &server{}, closed: make(chan struct{})}
-		table := &Table[string, int]{core: untypedTable{db: d, tableRef: tableRef{name: "counts", id: firstTable}}}
+		d := newDatabase()
+		d.server = &server{}
+		table := &Table[string, int]{core: untypedTable{db: d.DB, tableRef: tableRef{name: "counts", id: firstTable}}}
 		probe := banyantest.NewProbe(t, banyantest.Node(t))
 		probe.Do(func(self *banyan.Self) { table.Subscribe(self) })
 		for range 3 {
@@ -207,8 +208,8 @@ func TestSubscribeMergesForSlowProcess(t *testing.T) {
 				}
 				pause(t.Context(), 2*tokenLife)
 				mustAdd(t, d, countsTable(t, d, "other"), "a")
-				if n := d.copies.tokens.count.Load(); n != 0 || len(d.feeds.tables) != 0 {
-					t.Errorf("%d tokens and %d feeds are left", n, len(d.feeds.tables))
+				if n := databaseOf(d).copies.tokens.count.Load(); n != 0 || len(databaseOf(d).feeds.tables) != 0 {
+					t.Errorf("%d tokens and %d feeds are left", n, len(databaseOf(d).feeds.tables))
 				}
 			})
 		})
@@ -258,10 +259,10 @@ func TestSubscriberLearnsOfTheClose(t *testing.T) {
 			t.Fatal(err)
 		}
 		pause(t.Context(), time.Second)
-		d.feeds.mu.Lock()
-		defer d.feeds.mu.Unlock()
-		if n := m.notices.Load(); n != 2 || len(d.feeds.tables) > 0 {
-			t.Errorf("%d notices, want 2; %d feeds are left", n, len(d.feeds.tables))
+		databaseOf(d).feeds.mu.Lock()
+		defer databaseOf(d).feeds.mu.Unlock()
+		if n := m.notices.Load(); n != 2 || len(databaseOf(d).feeds.tables) > 0 {
+			t.Errorf("%d notices, want 2; %d feeds are left", n, len(databaseOf(d).feeds.tables))
 		}
 	})
 }

@@ -170,7 +170,7 @@ func (q tokenCall) Call(d *rpcServer, self *banyan.Self) (answer, error) {
 }
 
 // token answers a tokenCall from a node, or with "" from this one. It fails unless this node leads the group.
-func (d *DB) token(ctx context.Context, q tokenCall, from banyan.Atom) (answer, error) {
+func (d *database) token(ctx context.Context, q tokenCall, from banyan.Atom) (answer, error) {
 	l := d.localOf(q.ID.Group)
 	if _, err := l.Confirm(ctx); err != nil {
 		return answer{}, err
@@ -189,7 +189,7 @@ func (d *DB) token(ctx context.Context, q tokenCall, from banyan.Atom) (answer, 
 
 // resolveWriters applies the writes to a table that are committed, but whose coordinator has died before it told this
 // group. Errors are ignored: the next request tries again.
-func (d *DB) resolveWriters(ctx context.Context, v view, id tokenID) {
+func (d *database) resolveWriters(ctx context.Context, v view, id tokenID) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	from, to := txn.SlotsAt(id.Group, v.level())
@@ -203,7 +203,7 @@ func (d *DB) resolveWriters(ctx context.Context, v view, id tokenID) {
 }
 
 // promptFeed tells the feed on a node that its token is outdated. It does not block.
-func (d *DB) promptFeed(node banyan.Atom, id tokenID) {
+func (d *database) promptFeed(node banyan.Atom, id tokenID) {
 	if node == "" {
 		d.feeds.prompt(id)
 		return

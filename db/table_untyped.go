@@ -86,13 +86,14 @@ func (t *untypedTable) bind(ref tableRef) {
 }
 
 // open binds the table to its stored definition, which it creates if there is none.
-func (t *untypedTable) open(ctx context.Context, d *DB, name string, def definition) error {
+func (t *untypedTable) open(ctx context.Context, db *DB, name string, def definition) error {
+	d := databaseOf(db)
 	ref, err := d.define(ctx, name, def)
 	if err != nil {
 		return err
 	}
 	t.bind(ref)
-	t.db = d
+	t.db = d.DB
 	if plan, err := clone.Of(t.valueType); err == nil && plan.Flat() || t.valueType == reflect.TypeFor[[]byte]() {
 		t.cachedType = reflect.PointerTo(t.valueType)
 	}
@@ -132,7 +133,7 @@ func (t *untypedTable) setSlot(key, partition []byte) {
 	txn.AppendPrefix(key[:0], txn.PartSlot(t.class, partition), t.id)
 }
 
-func (t *untypedTable) groupOf(key []byte) uint64 { return t.db.layout.get().GroupOf(key) }
+func (t *untypedTable) groupOf(key []byte) uint64 { return databaseOf(t.db).layout.get().GroupOf(key) }
 
 // use records that a transaction uses the table in the group of a key.
 func (t *untypedTable) use(tx *Tx, key []byte) error {

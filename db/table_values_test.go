@@ -427,7 +427,7 @@ func TestChangedFields(t *testing.T) {
 }
 
 func lookupInView[K, V any](ctx context.Context, table *Table[K, V], k K) (v V, ok bool, err error) {
-	err = table.core.db.view(ctx, func(tx *Tx) (err error) {
+	err = databaseOf(table.core.db).view(ctx, func(tx *Tx) (err error) {
 		v, ok, err = table.Lookup(tx, k)
 		return err
 	})

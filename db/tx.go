@@ -55,7 +55,7 @@ func (tx *Tx) usable() error {
 		return ErrTxDone
 	}
 	select {
-	case <-tx.db.closed:
+	case <-databaseOf(tx.db).closed:
 		return ErrClosed
 	default:
 	}

@@ -44,7 +44,7 @@ func TestModel(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 0xdb))
 		d := openOn(t, vfs.NewMem())
 		if seed%2 == 1 {
-			d.txns().Expiry = 0 // nobody has patience
+			databaseOf(d).txns().Expiry = 0 // nobody has patience
 		}
 		tables := []*modelTable{{options: nil}, {options: []TableOption{Partitioned()}}, {options: []TableOption{Partitioned(), Stored(RAM)}}, {options: []TableOption{Stored(RAM), Replicas(1 + 4*int(seed%2))}},
 			{options: []TableOption{PartitionBy("tens", func(k int) []byte { return []byte{byte(k / 10)} }), Stored(DiskRAM)}}}
@@ -98,7 +98,7 @@ func TestModel(t *testing.T) {
 			want(t, rows(t, d, m.Table, Range[int]{}, false), list(m.rows, 0, keys, false))
 			want(t, rows(t, d, m.Table, Range[int]{}, true), list(m.rows, 0, keys, true))
 		}
-		d.left.running.Wait()
+		databaseOf(d).left.running.Wait()
 		for _, m := range tables {
 			for k := range keys {
 				v, ok, err := m.Dirty(t.Context(), k)

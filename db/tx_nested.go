@@ -40,7 +40,7 @@ func (tx *Tx) run(fn func(*Tx) error) error {
 }
 
 // enclosing returns the transaction that an Update or View with ctx joins, or nil.
-func (d *DB) enclosing(ctx context.Context) (*Tx, error) {
+func (d *database) enclosing(ctx context.Context) (*Tx, error) {
 	outer, _ := ctx.Value(txKey{}).(*Tx)
 	if outer == nil {
 		return nil, nil
@@ -51,7 +51,7 @@ func (d *DB) enclosing(ctx context.Context) (*Tx, error) {
 		return nil, nil
 	case runner != goid.ID():
 		return nil, fmt.Errorf("db: Update cannot join a transaction of another goroutine: %s: %w", remedy, errors.ErrUnsupported)
-	case outer.db != d:
+	case outer.db != d.DB:
 		return nil, fmt.Errorf("db: Update cannot join a transaction of another database: %s: %w", remedy, errors.ErrUnsupported)
 	}
 	return outer, nil
@@ -96,8 +96,10 @@ func (tx *Tx) undoFrom(first int) {
 
 // Update is DB.Update that never joins another transaction.
 func (internals) Update(ctx context.Context, d *DB, fn func(*Tx) error) error {
-	return d.update(ctx, fn)
+	return databaseOf(d).update(ctx, fn)
 }
 
 // View is DB.View that never joins another transaction.
-func (internals) View(ctx context.Context, d *DB, fn func(*Tx) error) error { return d.view(ctx, fn) }
+func (internals) View(ctx context.Context, d *DB, fn func(*Tx) error) error {
+	return databaseOf(d).view(ctx, fn)
+}

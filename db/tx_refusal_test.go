@@ -45,7 +45,7 @@ func TestRefusalDoesNotWait(t *testing.T) {
 		}
 		synctest.Wait()
 		near, far := txn.GroupOf(tab.at(0)), txn.GroupOf(tab.at(other))
-		d.shards[near], d.shards[far] = electingShard{d.shards[near]}, minorityShard{d.shards[far]}
+		databaseOf(d).shards[near], databaseOf(d).shards[far] = electingShard{databaseOf(d).shards[near]}, minorityShard{databaseOf(d).shards[far]}
 		refused := func(what string, fn func(*Tx) error) {
 			began := time.Now()
 			if err := d.Update(t.Context(), fn); !errors.Is(err, ErrNoQuorum) || time.Since(began) > 0 {

@@ -88,7 +88,7 @@ func (l *ledger) follow(name string) (current func() bool) {
 			}
 			got, err := readLedger(self.Context(), d, table)
 			for err != nil {
-				if d.rest(self.Context(), tick) != nil {
+				if databaseOf(d).rest(self.Context(), tick) != nil {
 					return nil
 				}
 				got, err = readLedger(self.Context(), d, table)
@@ -148,7 +148,7 @@ func scansAndNotices(t *testing.T, seed uint64) {
 			pause(t.Context(), 3*time.Second)
 			p.reboot(victim)
 		case 2:
-			if err := p.dbs[victim].splitAll(t.Context(), 1); err != nil {
+			if err := databaseOf(p.dbs[victim]).splitAll(t.Context(), 1); err != nil {
 				t.Error(err)
 			}
 		default:

@@ -40,7 +40,7 @@ func (tx *Tx) openStill() (held bool, err error) {
 			return false, err
 		}
 	}
-	held, err = tx.db.txns().Moment(tx.ctx, tx.still, func(ctx context.Context, group uint64, here bool) error {
+	held, err = databaseOf(tx.db).txns().Moment(tx.ctx, tx.still, func(ctx context.Context, group uint64, here bool) error {
 		p := tx.parts[group]
 		err := tx.openView(ctx, p, here)
 		p.still = err == nil

@@ -51,34 +51,34 @@ func TestForgetLivingSession(t *testing.T) {
 	for shift := range 2 {
 		t.Run(fmt.Sprint(shift), func(t *testing.T) {
 			d := openOn(t, vfs.NewMem())
-			d.txns().Expiry = 20 * time.Millisecond
+			databaseOf(d).txns().Expiry = 20 * time.Millisecond
 			b := newBank(t, d, 30)
 			from, to := b.apart()
 			for range shift {
 				update(t, d, func(tx *Tx) error { return b.Put(tx, from, perAccount) })
 			}
-			d.left.running.Wait()
+			databaseOf(d).left.running.Wait()
 			began := false
 			look := func() { // the living process is about to commit when it is looked for
 				if began {
 					return
 				}
 				began = true
-				d.world.crash = func(at string) bool { return at == twophase.StepDecided }
+				databaseOf(d).world.crash = func(at string) bool { return at == twophase.StepDecided }
 				if err := d.Update(t.Context(), func(tx *Tx) error { return b.move(tx, from, to, 10) }); !errors.Is(err, twophase.ErrCrash) {
 					t.Errorf("the transfer ends with %v", err)
 				}
 			}
-			other := &twophase.Coordinator{World: looking{&world{DB: d}, look}, Session: txn.Session{1}, Expiry: d.txns().Expiry}
-			old := d.txns().Session
+			other := &twophase.Coordinator{World: looking{&world{database: databaseOf(d)}, look}, Session: txn.Session{1}, Expiry: databaseOf(d).txns().Expiry}
+			old := databaseOf(d).txns().Session
 			mine := func(s txn.Session) bool { return s == old }
 			sealed, err := other.Seal(t.Context(), groups(), mine)
 			if err != nil || !sealed[old] {
 				t.Fatalf("%v are sealed, %v", sealed, err)
 			}
-			d.world.crash = nil
+			databaseOf(d).world.crash = nil
 			update(t, d, func(tx *Tx) error { return b.move(tx, from, to, 10) })
-			if d.txns().Session == old {
+			if databaseOf(d).txns().Session == old {
 				t.Error("a sealed session commits")
 			}
 			if err := other.Forget(t.Context(), groups(), mine); err != nil {

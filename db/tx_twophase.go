@@ -12,7 +12,7 @@ import (
 
 // world is what the coordinator of transactions has to do with: the real one.
 type world struct {
-	*DB
+	*database
 	crash func(step string) bool // in tests: the coordinator of a transaction dies at this step
 }
 

@@ -83,12 +83,12 @@ func TestCoordinatorDies(t *testing.T) {
 			t.Run(fmt.Sprintf("%s restart=%v", step, restart), func(t *testing.T) {
 				fs := vfs.NewCrashableMem()
 				d := openOn(t, fs)
-				d.txns().Expiry = 20 * time.Millisecond
+				databaseOf(d).txns().Expiry = 20 * time.Millisecond
 				b := newBank(t, d, 30)
 				from, to := b.apart()
-				d.left.running.Wait()
+				databaseOf(d).left.running.Wait()
 				var died atomic.Bool
-				d.world.crash = func(at string) bool { return at == step && died.CompareAndSwap(false, true) }
+				databaseOf(d).world.crash = func(at string) bool { return at == step && died.CompareAndSwap(false, true) }
 				err := d.Update(t.Context(), func(tx *Tx) error { return b.move(tx, from, to, 10) })
 				committed := step == twophase.StepDecided || step == twophase.StepResolved
 				if step == twophase.StepResolved {
@@ -96,11 +96,11 @@ func TestCoordinatorDies(t *testing.T) {
 				} else if !errors.Is(err, twophase.ErrCrash) {
 					t.Fatalf("the update ends with %v", err)
 				}
-				d.left.running.Wait()
+				databaseOf(d).left.running.Wait()
 				if !died.Load() {
 					t.Fatal("the coordinator lives")
 				}
-				d.world.crash = nil
+				databaseOf(d).world.crash = nil
 				if restart {
 					after := fs.CrashClone(vfs.CrashCloneCfg{})
 					d.Close()
@@ -138,13 +138,13 @@ func TestBankOverGroups(t *testing.T) {
 	needs.Time(t)
 	const clients, each, accounts = 8, 40, 40
 	d := openOn(t, vfs.NewMem())
-	d.txns().Expiry = 10 * time.Millisecond
+	databaseOf(d).txns().Expiry = 10 * time.Millisecond
 	b := newBank(t, d, accounts)
-	d.left.running.Wait()
+	databaseOf(d).left.running.Wait()
 	var coin sync.Mutex
 	rng := rand.New(rand.NewPCG(7, 7))
 	deaths := 0
-	d.world.crash = func(string) bool {
+	databaseOf(d).world.crash = func(string) bool {
 		coin.Lock()
 		defer coin.Unlock()
 		if rng.IntN(40) > 0 {
@@ -176,8 +176,8 @@ func TestBankOverGroups(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	d.left.running.Wait() // those who may still die
-	d.world.crash = nil
+	databaseOf(d).left.running.Wait() // those who may still die
+	databaseOf(d).world.crash = nil
 	if n, err := b.sum(t.Context()); err != nil || n != accounts*perAccount {
 		t.Errorf("in the end a view sees %d, %v", n, err)
 	}
@@ -253,27 +253,27 @@ func TestCloseBeforePrepare(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	b := newBank(t, d, 30)
 	x, y := b.apart()
-	d.left.running.Wait()
+	databaseOf(d).left.running.Wait()
 	tx := &Tx{db: d, ctx: t.Context(), start: 1}
 	if err := errors.Join(b.Put(tx, x, 1), b.Put(tx, y, 2)); err != nil {
 		t.Fatal(err)
 	}
 	tx.end()
 	parts := tx.coordinated()
-	id := txn.Entry{Session: d.txns().Session, Start: 1, Record: parts[0].Group}
-	id.Seq, id.Low = d.txns().Numbers.Begin()
+	id := txn.Entry{Session: databaseOf(d).txns().Session, Start: 1, Record: parts[0].Group}
+	id.Seq, id.Low = databaseOf(d).txns().Numbers.Begin()
 	h := txn.Holder{Session: id.Session, Seq: id.Seq, Record: id.Record, Start: 1}
-	out, err := d.txns().Prepare(t.Context(), parts[1], id)
+	out, err := databaseOf(d).txns().Prepare(t.Context(), parts[1], id)
 	want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Prepared, error(nil)))
-	verdict, err := d.txns().End(t.Context(), h, parts[1].Group)
+	verdict, err := databaseOf(d).txns().End(t.Context(), h, parts[1].Group)
 	want(t, fmt.Sprint(verdict, err), fmt.Sprint(txn.Closed, error(nil)))
 	for _, p := range parts { // what comes late, and what comes again
-		out, err := d.txns().Prepare(t.Context(), p, id)
+		out, err := databaseOf(d).txns().Prepare(t.Context(), p, id)
 		want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Closed, error(nil)))
 	}
 	decide := *parts[0].Entry
 	decide.Kind, decide.Session, decide.Seq = txn.KindDecide, id.Session, id.Seq
-	out, err = d.txns().Propose(t.Context(), parts[0].Shard, &decide)
+	out, err = databaseOf(d).txns().Propose(t.Context(), parts[0].Shard, &decide)
 	want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Closed, error(nil)))
 	if n, err := b.sum(t.Context()); err != nil || n != b.n*perAccount {
 		t.Errorf("a view sees %d, %v", n, err)
@@ -285,7 +285,7 @@ func TestBlockedDecision(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	b := newBank(t, d, 30)
 	x, y := b.apart()
-	d.left.running.Wait()
+	databaseOf(d).left.running.Wait()
 	parts := func(n int) []twophase.Part {
 		t.Helper()
 		tx := &Tx{db: d, ctx: t.Context()}
@@ -298,26 +298,26 @@ func TestBlockedDecision(t *testing.T) {
 	young := parts(2)
 	decided := 0
 	for _, p := range young { // one of them is the one that decides, and its part is handed in when the other one is prepared
-		old := txn.Entry{Session: d.txns().Session, Start: 1, Record: p.Group + 1}
-		old.Seq, old.Low = d.txns().Numbers.Begin()
+		old := txn.Entry{Session: databaseOf(d).txns().Session, Start: 1, Record: p.Group + 1}
+		old.Seq, old.Low = databaseOf(d).txns().Numbers.Begin()
 		held := p
 		for _, q := range parts(1) {
 			if q.Group == p.Group {
 				held = q
 			}
 		}
-		out, err := d.txns().Prepare(t.Context(), held, old)
+		out, err := databaseOf(d).txns().Prepare(t.Context(), held, old)
 		want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Prepared, error(nil)))
 
-		out, id, err := d.txns().Commit(t.Context(), 2, young)
+		out, id, err := databaseOf(d).txns().Commit(t.Context(), 2, young)
 		want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Blocked, error(nil)))
-		out, err = d.txns().Propose(t.Context(), p.Shard, &txn.Entry{Kind: txn.KindResolve, Session: old.Session, Seq: old.Seq})
+		out, err = databaseOf(d).txns().Propose(t.Context(), p.Shard, &txn.Entry{Kind: txn.KindResolve, Session: old.Session, Seq: old.Seq})
 		want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Closed, error(nil)))
 		if id.Record == p.Group {
 			decided++
 			copied := *p.Entry
-			copied.Kind, copied.Session, copied.Seq = txn.KindDecide, d.txns().Session, id.Seq
-			out, err = d.txns().Propose(t.Context(), p.Shard, &copied)
+			copied.Kind, copied.Session, copied.Seq = txn.KindDecide, databaseOf(d).txns().Session, id.Seq
+			out, err = databaseOf(d).txns().Propose(t.Context(), p.Shard, &copied)
 			want(t, fmt.Sprint(out.Verdict, err), fmt.Sprint(txn.Closed, error(nil)))
 		}
 	}

@@ -24,8 +24,8 @@ type delayedShard struct {
 }
 
 func delay(d *DB, group uint64) *delayedShard {
-	s := &delayedShard{shard: d.shards[group]}
-	d.shards[group] = s
+	s := &delayedShard{shard: databaseOf(d).shards[group]}
+	databaseOf(d).shards[group] = s
 	return s
 }
 
@@ -65,7 +65,7 @@ func TestUnknownIsSettled(t *testing.T) {
 		for i := range 600 {
 			update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, i) })
 		}
-		if seq, low := d.txns().Numbers.Begin(); low != seq {
+		if seq, low := databaseOf(d).txns().Numbers.Begin(); low != seq {
 			t.Errorf("the groups must keep %d outcomes", seq-low)
 		}
 		if committed, err := d.Outcome(t.Context(), unknown.ID); !committed || err != nil {

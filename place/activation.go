@@ -442,7 +442,7 @@ func (a *activation) Exit(reason error) {
 		o.failBystander(reason)
 	}
 	if !pid.IsZero() && a.kind != nil {
-		a.tenure.p.former.put(pid, entityID{a.kind.kind, a.key}, maxFormer) // first: a late cast must find it in one of the two
+		recentOf(a.tenure.p).former.put(pid, entityID{a.kind.kind, a.key}, maxFormer) // first: a late cast must find it in one of the two
 		a.kind.known.remove(a.key, pid)
 	}
 	a.tenure.p.placed.remove(pid)

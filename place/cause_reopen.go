@@ -47,7 +47,7 @@ func (c *cause) failed(err error) {
 	case c.storesReopened():
 		c.a.calls.commitReceipt(nil, c.reopenedReceipt(ids))
 	default:
-		c.a.tenure.p.reopened.put(c.runsKey(), ids, maxReopened)
+		recentOf(c.a.tenure.p).reopened.put(c.runsKey(), ids, maxReopened)
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *cause) beginCalls() error {
 			return err
 		}
 	}
-	reopened = append(reopened, a.tenure.p.reopened.take(c.runsKey())...)
+	reopened = append(reopened, recentOf(a.tenure.p).reopened.take(c.runsKey())...)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c.nested == nil {

@@ -32,7 +32,7 @@ type localKind struct {
 	running  sync.Map               // store.Part to *shard, likewise
 	pristine atomic.Pointer[[]byte] // see startsAlike
 	absent   absentReads
-	errors   lastErrors
+	errors   errorLog
 
 	coverages coverageReads
 
@@ -59,6 +59,7 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")
 	}
 	l := &localKind{logs: p.logsOf(d), p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
+	l.errors = &lastErrors{}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
 	l.indexes, err = p.checkIndexes(k)
 	if err != nil {

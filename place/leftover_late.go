@@ -57,7 +57,7 @@ func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) { //lint:a
 	var id entityID
 	if a := p.placed.get(to); a != nil && a.kind != nil { // it has exited just now
 		id = entityID{a.kind.kind, a.key}
-	} else if former, ok := p.former.get(to); ok {
+	} else if former, ok := recentOf(p).former.get(to); ok {
 		id = former
 	} else {
 		return
@@ -83,7 +83,7 @@ func (p *Placer) sendAfter(life context.Context) {
 			return
 		case <-tick.C:
 			tick.Reset(formerTime)
-			p.former.age()
+			recentOf(p).former.age()
 			if _, dropped := p.left.sweep(); dropped > 0 {
 				logqueue.Of(p.node).Error("casts lost: the next holder did not fetch them", "messages", dropped)
 			}

@@ -53,8 +53,8 @@ func (internals) Watch(ctx context.Context, s *Service, m *sysmon.Monitor) {
 	s.keepWatch(ctx)
 }
 
-// StartScope starts a scope for package servicetest, as Run does.
-func (internals) StartScope(node *banyan.Node, scope pg.Scope) error { return startScope(node, scope) }
+// StartScope starts the default scope of pg for package servicetest, as Run does.
+func (internals) StartScope(node *banyan.Node) error { return startScope(node, pg.Default) }
 
 type parsedParts = servicehook.Parts[*Service, place.Placed, banyan.Option]
 

@@ -52,7 +52,7 @@ func (c *child) mayWait(status restart.Status) bool {
 // findByOldPID returns nil for any other child: a caller that has a stale pid does not mean its healthy successor.
 func (s *Server) findByOldPID(pid banyan.PID) *child {
 	c := s.byOldPID[pid]
-	if status, ok := s.core.Status(c); !ok || !c.mayWait(status) {
+	if status, ok := coreOf(s).Status(c); !ok || !c.mayWait(status) {
 		return nil
 	}
 	return c
@@ -65,7 +65,7 @@ func errKnownByPID(id string) error {
 // findDynamic finds a child of a Dynamic supervisor that may have no pid.
 func (s *Server) findDynamic(id string) (*child, error) {
 	var found *child
-	for c, status := range s.core.All() {
+	for c, status := range coreOf(s).All() {
 		if c.spec.ID != id || !c.mayWait(status) {
 			continue
 		}

@@ -29,7 +29,6 @@ import (
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -209,7 +208,7 @@ func (c *Cluster) start(i int, b build) error {
 	defer cancel()
 	node := c.Sim.Node(nodeName(i))
 	c.parts.offsets.Attach(i, wallclock.Of(node))
-	if err := friend.Of[service.Service]().StartScope(node, pg.Default); err != nil {
+	if err := friend.Of[service.Service]().StartScope(node); err != nil {
 		return err
 	}
 	var seeds []string

@@ -71,7 +71,7 @@ func TestDueRowFollowsRecord(t *testing.T) {
 			}
 		}
 		put(t, s, "b", Record{})
-		if rows := dump(t, d, d.shards); len(rows) != 1 {
+		if rows := dump(t, d, tablesOf(d).shards); len(rows) != 1 {
 			t.Errorf("rows after deleting all keys: got %v, want only the fence", rows)
 		}
 	})

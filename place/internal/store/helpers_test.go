@@ -230,7 +230,7 @@ func dump[K comparable, V any](t *testing.T, d *DB, table *db.Table[K, V]) map[K
 func checkIndex(t *testing.T, d *DB) {
 	t.Helper()
 	got, want := map[rowKey]bool{}, map[rowKey]bool{}
-	for k, value := range dump(t, d, d.shards) {
+	for k, value := range dump(t, d, tablesOf(d).shards) {
 		switch k.Family {
 		case familyDue:
 			got[k] = true
@@ -254,7 +254,7 @@ func checkIndex(t *testing.T, d *DB) {
 func logEntries(nodes ...*DB) (n uint64) {
 	synctest.Wait()
 	for shard := range 8 {
-		group, most := nodes[0].shards.GroupOf(rowKey{Slot: firstBucket(shard, 8)}), uint64(0)
+		group, most := tablesOf(nodes[0]).shards.GroupOf(rowKey{Slot: firstBucket(shard, 8)}), uint64(0)
 		for _, d := range nodes {
 			most = max(most, hooks.Reached(d.db, group))
 		}

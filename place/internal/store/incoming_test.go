@@ -24,7 +24,7 @@ func TestStoredIncoming(t *testing.T) {
 		compareStored(t, storedRows(t, d), "incoming.txt")
 
 		must(t, d.db.Update(t.Context(), func(tx *db.Tx) error {
-			return d.shards.Put(tx, rowKey{Space: spaceIncoming, At: 1, Name: "damaged"}, []byte("?"))
+			return tablesOf(d).shards.Put(tx, rowKey{Space: spaceIncoming, At: 1, Name: "damaged"}, []byte("?"))
 		}))
 		for _, want := range []bool{true, false} {
 			synctest.Wait() // MoveIncoming reads a replica, which may lag

@@ -40,7 +40,7 @@ func TestLegacyStoreRefusesStaleTokens(t *testing.T) {
 			t.Errorf("hints: got %v, %v", hints, err)
 		}
 		expectDue(t, next)
-		if rows := dump(t, d, d.shards); len(rows) != 0 {
+		if rows := dump(t, d, tablesOf(d).shards); len(rows) != 0 {
 			t.Errorf("rows by shard were written before the upgrade: %v", rows)
 		}
 	})

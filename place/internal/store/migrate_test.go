@@ -43,10 +43,10 @@ func fill(t *testing.T, s *Space, n int) map[string]Record {
 				r = Record{}
 			} else if i%3 == 0 {
 				r = record(key, in(time.Hour)+int64(i))
-				err = errors.Join(err, s.d.hints.Put(tx, hintKey(s.name, key), hintRow{r.FirstReminder(), 1}))
+				err = errors.Join(err, tablesOf(s.d).hints.Put(tx, hintKey(s.name, key), hintRow{r.FirstReminder(), 1}))
 			}
 			records[key] = r
-			err = errors.Join(err, s.d.legacy.Put(tx, s.simpleName(key), legacyRow{1, r.Exists, r.Version, r.Data, r.Reminders, nil}))
+			err = errors.Join(err, tablesOf(s.d).legacy.Put(tx, s.simpleName(key), legacyRow{1, r.Exists, r.Version, r.Data, r.Reminders, nil}))
 		}
 		return err
 	}))
@@ -77,7 +77,7 @@ func migrate(t *testing.T, s *Space) {
 // storedKeys lists the keys of a kind in the table of shards.
 func storedKeys(t *testing.T, s *Space) map[string]bool {
 	keys := map[string]bool{}
-	for k := range dump(t, s.d, s.d.shards) {
+	for k := range dump(t, s.d, tablesOf(s.d).shards) {
 		if k.Family == familyState && k.Space == s.shardID(0).space {
 			keys[k.Name] = true
 		}
@@ -89,7 +89,7 @@ func storedKeys(t *testing.T, s *Space) map[string]bool {
 func checkMigrated(t *testing.T, h holder, want map[string]Record) {
 	t.Helper()
 	d := h[0].space.d
-	if rows, hints := dump(t, d, d.legacy), dump(t, d, d.hints); len(rows)+len(hints) > 0 {
+	if rows, hints := dump(t, d, tablesOf(d).legacy), dump(t, d, tablesOf(d).hints); len(rows)+len(hints) > 0 {
 		t.Errorf("%d rows and %d hints are left in the old tables", len(rows), len(hints))
 	}
 	checkIndex(t, d)
@@ -154,7 +154,7 @@ func TestMigrationWaitsForAllHolders(t *testing.T) {
 		upgrade()
 		h[1:].fence(t)
 		pass(5 * pollInterval)
-		if n := len(dump(t, d, d.legacy)); n != len(want) || space.Indexed() {
+		if n := len(dump(t, d, tablesOf(d).legacy)); n != len(want) || space.Indexed() {
 			t.Fatalf("%d of %d rows are left while a shard has no fence", n, len(want))
 		}
 		h.fence(t)
@@ -205,7 +205,7 @@ func TestMigrationResumes(t *testing.T) {
 			if f.left.Load() > 0 && !space.Indexed() {
 				t.Fatal("the migration did not finish without an interruption")
 			}
-			old, moved := dump(t, d, d.legacy), storedKeys(t, space)
+			old, moved := dump(t, d, tablesOf(d).legacy), storedKeys(t, space)
 			for key, r := range want {
 				if _, left := old[space.simpleName(key)]; r.Exists && left == moved[key] {
 					t.Fatalf("interruption %d: key %q is in the old table: %v, in the new one: %v", calls, key, left, moved[key])
@@ -356,7 +356,7 @@ func TestMigrationOfSharedNames(t *testing.T) {
 				put(t, s, keys[i], Record{})
 			}
 			migrate(t, drafts.fence(t)[0].space)
-			if rows := dump(t, d, d.legacy); len(rows) != 1 || !rows["orders:7"].Saved {
+			if rows := dump(t, d, tablesOf(d).legacy); len(rows) != 1 || !rows["orders:7"].Saved {
 				t.Errorf("old table: got %v, want only the row of another kind", rows)
 			}
 			for i, s := range shards {

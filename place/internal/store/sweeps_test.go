@@ -44,7 +44,7 @@ func commitRows(t *testing.T, s *Shard, writes ...Row) {
 func expectRows(t *testing.T, space *Space, family string, want int) {
 	t.Helper()
 	got := 0
-	for k := range dump(t, space.d, space.d.shards) {
+	for k := range dump(t, space.d, tablesOf(space.d).shards) {
 		if k.Family == family {
 			got++
 		}
