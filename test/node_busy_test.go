@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/goid"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // hog is a server whose handler computes until the test ends.
@@ -34,9 +34,7 @@ func (h *hog) burn() {
 
 // onBusyNode runs f on two CPUs that handlers keep busy, and again on two that goroutines keep busy.
 func onBusyNode(t *testing.T, f func(t *testing.T, n *banyan.Node)) {
-	if goid.StateOf(goid.ID()) == goid.Unknown {
-		t.Skip("this build cannot read the states of goroutines")
-	}
+	needs.GoroutineStates(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	t.Run("handlers", func(t *testing.T) {
 		n := quietNode(t)

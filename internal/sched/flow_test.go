@@ -11,15 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/goid"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
-
-// needStates skips a test in a build that only guesses the states of goroutines.
-func needStates(t *testing.T) {
-	if goid.StateOf(goid.ID()) == goid.Unknown {
-		t.Skip("this build cannot read the states of goroutines")
-	}
-}
 
 // starters run f as the first turn of a new task, or of a new Plain.
 var starters = map[string]func(s *Scheduler, key Key, f func()){
@@ -46,7 +39,7 @@ var starters = map[string]func(s *Scheduler, key Key, f func()){
 // Handlers that never return use all CPUs, and more of them wait. Turns with another key all start, although each
 // blocks until the last has started. Those that compute stay few.
 func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	for name, start := range starters {
 		t.Run(name, func(t *testing.T) {
 			const tokens = 2
@@ -85,7 +78,7 @@ func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 
 // A flow has earned a high limit while its turns waited. Then they all compute, before the monitor lowers it.
 func TestFreshTurnsAreBounded(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	const tokens = 2
 	s := newSched(t, tokens)
 	slow := &Task{}
@@ -119,7 +112,7 @@ func TestFreshTurnsAreBounded(t *testing.T) {
 
 // A turn that waits for the garbage collector is not blocked.
 func TestAllocatingTurnsAreBounded(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	s := newSched(t, 2)
 	var stop atomic.Bool
 	var started atomic.Int32
@@ -210,7 +203,7 @@ func TestEndlessTurnsDoNotStopTheirFlow(t *testing.T) {
 // Virtual time runs the same decisions: a new flow starts its turns gradually, and a flow that is known to be cheap
 // starts them at once.
 func TestFlowLearnsThatItsTurnsBlock(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	for name, start := range starters {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -250,7 +243,7 @@ func TestFlowLearnsThatItsTurnsBlock(t *testing.T) {
 
 // Waits that are shorter than a tick overlap too.
 func TestShortWaitsOverlap(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSched(t, 2)
 		var done atomic.Int32
@@ -270,7 +263,7 @@ func TestShortWaitsOverlap(t *testing.T) {
 
 // A flow whose turns are short again returns to the tokens.
 func TestFlowReturnsToTokens(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newSched(t, 2)
 		key := NewKey()
@@ -351,7 +344,7 @@ func TestCloseRunsTasksOfFlows(t *testing.T) {
 // One stall makes a cheap flow look expensive. If each of its turns then went to the back of Go's run queue, a busy
 // node would run only a few of them a second.
 func TestCheapTurnsOfExpensiveFlowDoNotYield(t *testing.T) {
-	needStates(t)
+	needs.GoroutineStates(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const turns = 200
 	s := newSched(t, 1)

@@ -16,7 +16,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/goid"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -81,9 +81,7 @@ func startRealNode(t *testing.T, placed ...place.Placed) context.Context {
 
 // New entities start, and all block at the same time, while the entities of another kind keep both CPUs busy.
 func TestEntitiesBlockTogetherOnBusyNode(t *testing.T) {
-	if goid.StateOf(goid.ID()) == goid.Unknown {
-		t.Skip("this build cannot read the states of goroutines")
-	}
+	needs.GoroutineStates(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	const each = 200
 	var load busyLoad

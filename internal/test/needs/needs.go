@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/goid"
 )
 
 // Erlang needs a real erl, and gives its path.
@@ -40,6 +42,15 @@ func HAProxy(t testing.TB) string {
 func Program(t testing.TB, what, name string) string {
 	t.Helper()
 	return program(t, what, name)
+}
+
+// GoroutineStates skips the test in a build that only guesses the states of goroutines, such as one with the tag
+// banyan_portable.
+func GoroutineStates(t testing.TB) {
+	t.Helper()
+	if goid.StateOf(goid.ID()) == goid.Unknown {
+		t.Skip("this build cannot read the states of goroutines")
+	}
 }
 
 // Root needs the rights of root, for real network faults.

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package guarantees
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"maps"
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var runNamed = flag.Bool("named", false, "run TestNamedTestsPass, which takes minutes")
+
+// TestNamedTestsPass runs the named tests of each package. Since -run selects them, the slow ones run too.
+func TestNamedTestsPass(t *testing.T) {
+	if !*runNamed {
+		t.Skip("needs -named")
+	}
+	names := map[string][]string{}
+	for _, test := range readList(t).Tests {
+		if !test.IsDrill() {
+			names[test.Dir] = append(names[test.Dir], test.Name)
+		}
+	}
+	for _, dir := range slices.Sorted(maps.Keys(names)) {
+		t.Run(dir, func(t *testing.T) {
+			t.Parallel()
+			pattern := "^(" + strings.Join(names[dir], "|") + ")$"
+			cmd := exec.Command("go", "test", "-json", "-count=1", "-timeout=20m", "-run", pattern, "./"+dir)
+			cmd.Dir = root
+			cmd.Stderr = t.Output()
+			events, runErr := cmd.Output()
+			if err := errors.Join(checkResults(events, names[dir]), runErr); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// event is a line in the output of go test -json.
+type event struct{ Action, Test, Output string }
+
+// checkResults returns an error unless each of the tests has passed, and no subtest was skipped.
+func checkResults(events []byte, names []string) error {
+	var problems []error
+	passed := map[string]bool{}
+	output := map[string][]byte{} // by test; the output of the build and of the package is under ""
+	for decoder := json.NewDecoder(bytes.NewReader(events)); ; {
+		var e event
+		err := decoder.Decode(&e)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return fmt.Errorf("read the output of go test: %w", err)
+		}
+		output[e.Test] = append(output[e.Test], e.Output...)
+		switch e.Action {
+		case "pass":
+			passed[e.Test] = true
+			delete(output, e.Test)
+		case "skip":
+			problems = append(problems, fmt.Errorf("%s was skipped", e.Test))
+		}
+	}
+	for _, name := range names {
+		if !passed[name] {
+			problems = append(problems, fmt.Errorf("%s has not passed", name))
+		}
+	}
+	if problems == nil {
+		return nil
+	}
+	for _, test := range slices.Sorted(maps.Keys(output)) {
+		problems = append(problems, errors.New(abridge(output[test])))
+	}
+	return errors.Join(problems...)
+}
+
+// abridge keeps both ends of a long output. A panic is at its beginning, and a failed assertion at its end.
+func abridge(output []byte) string {
+	const keep = 4000
+	if len(output) <= 2*keep {
+		return string(output)
+	}
+	return fmt.Sprintf("%s\n...\n%s", output[:keep], output[len(output)-keep:])
+}
+
+func TestOnlyAPassCounts(t *testing.T) {
+	const pass = `{"Action":"pass","Test":"TestA"}`
+	for events, want := range map[string]string{
+		pass:                               "<nil>",
+		`{"Action":"pass"}`:                "TestA has not passed",
+		`{"Action":"skip","Test":"TestA"}`: "TestA was skipped",
+		`{"Action":"skip","Test":"TestA/x"}` + pass:                                           "TestA/x was skipped",
+		`{"Action":"output","Test":"TestA","Output":"got 2"}{"Action":"fail","Test":"TestA"}`: "got 2",
+		`{"Action":"build-output","Output":"undefined: x"}`:                                   "undefined: x",
+		"no JSON": "read the output",
+	} {
+		if got := fmt.Sprint(checkResults([]byte(events), []string{"TestA"})); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", events, got, want)
+		}
+	}
+}
+
+func TestPageIsRead(t *testing.T) {
+	list, err := parse("See `b.TestB`.\n| 1 | Text | `a/x.TestA`, `b.TestB` |\n")
+	a, b := Test{"a/x", "TestA"}, Test{"b", "TestB"}
+	if err != nil || !slices.Equal(list.Tests, []Test{a, b}) || !slices.Equal(list.ByNumber[1], []Test{a, b}) {
+		t.Errorf("got %v, %v", list, err)
+	}
+	for page, want := range map[string]string{
+		"| 1 | `a.TestA`, `TestB` |":           "names TestB without its package",
+		"| 1 | Text |":                         "names no test",
+		"| 1 | `a.TestA` |\n| 1 | `a.TestB` |": "two guarantees",
+	} {
+		if _, err := parse(page); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", page, err, want)
+		}
+	}
+}
