@@ -101,15 +101,15 @@ func bagAgainst(t *testing.T, seed uint64, b bagTable[int, int], once bool, inse
 
 // TestBagOfMany: a key with many values stays quick to write, and right.
 func TestBagOfMany(t *testing.T) {
-	b := must[*Bag[string, int]](t)(NewBag[string, int](startNode(t), ""))
+	b := must[*Bag[int, int]](t)(NewBag[int, int](startNode(t), ""))
 	for round := range 2 {
 		for v := range 20000 {
-			if added, err := b.Insert("k", v); added != (round == 0) || err != nil {
+			if added, err := b.Insert(1, v); added != (round == 0) || err != nil {
 				t.Fatal(round, v, added, err)
 			}
 		}
 	}
-	if ok, err := b.DeleteObject("k", 7); !ok || err != nil || b.Contains("k", 7) || !b.Contains("k", 8) {
+	if ok, err := b.DeleteObject(1, 7); !ok || err != nil || b.Contains(1, 7) || !b.Contains(1, 8) {
 		t.Error(ok, err)
 	}
 	if b.Len() != 19999 || b.Keys() != 1 {
@@ -118,7 +118,7 @@ func TestBagOfMany(t *testing.T) {
 }
 
 func TestBagRefusesValuesThatCannotBeCompared(t *testing.T) {
-	if _, err := NewBag[string, *int](startNode(t), ""); err == nil {
+	if _, err := NewBag[int, *loose](startNode(t), ""); err == nil {
 		t.Error("pointers would never be equal after a copy")
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 func TestCounterLimitAtTheEndOfItsType(t *testing.T) {
-	s := newSet[int, int8](t)
+	s := newSet[float64, int8](t)
 	for _, c := range []struct{ from, d, limit, want int8 }{
 		{127, 1, 127, 5}, {100, 100, 120, 5}, {-128, -1, -128, 5}, {126, 1, 127, 127}, {-127, -1, -128, -128}, {7, 0, 7, 7},
 	} {
@@ -28,7 +28,7 @@ func TestCounterLimitAtTheEndOfItsType(t *testing.T) {
 // A table without order cannot find the key NaN, so it could neither evict nor sweep that row.
 func TestRowThatCouldNeverLeaveIsRefused(t *testing.T) {
 	for _, opts := range [][]Option{nil, {Cap(1), Evict()}, {TTL(time.Hour)}} {
-		s := newSet[float64, int](t, opts...)
+		s := newSet[float64, int8](t, opts...)
 		if err := s.Insert(math.NaN(), 1); !errors.Is(err, banyan.ErrBadArgument) {
 			t.Error("NaN:", err)
 		}
@@ -85,12 +85,12 @@ func BenchmarkOwnerEnds(b *testing.B) {
 
 // Earlier releases stored such rows, so their files may have them.
 func TestFileWithNaNKeyLoads(t *testing.T) {
-	old, path := newSet[float64, int](t).Table, filepath.Join(t.TempDir(), "table")
+	old, path := newSet[float64, int8](t).Table, filepath.Join(t.TempDir(), "table")
 	old.loading = true
 	if err := errors.Join(old.Insert(math.NaN(), 1), old.Insert(2, 2), old.Save(path)); err != nil {
 		t.Fatal(err)
 	}
-	if n, err := newSet[float64, int](t).Load(path); n != 2 || err != nil {
+	if n, err := newSet[float64, int8](t).Load(path); n != 2 || err != nil {
 		t.Errorf("loaded %d rows: %v", n, err)
 	}
 }

@@ -126,12 +126,12 @@ func ExampleHeir() {
 func ExampleTTL() {
 	node, stop := start()
 	defer stop()
-	cache, _ := ets.NewSet[string, string](node, "cache", ets.TTL(time.Minute), ets.Cap(1000), ets.Evict())
-	_ = cache.Insert("/index", "<html>")
-	_ = cache.InsertFor("/now", "12:00", time.Nanosecond)
-	for cache.Has("/now") { // a nanosecond may be the clock's whole tick
+	users, _ := ets.NewSet[int, string](node, "users", ets.TTL(time.Minute), ets.Cap(1000), ets.Evict())
+	_ = users.Insert(1, "anna")
+	_ = users.InsertFor(2, "guest", time.Nanosecond)
+	for users.Has(2) { // a nanosecond may be the clock's whole tick
 	}
-	fmt.Println(cache.Has("/index"), cache.Has("/now"))
+	fmt.Println(users.Has(1), users.Has(2))
 	// Output: true false
 }
 

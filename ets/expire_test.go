@@ -170,10 +170,10 @@ func TestExpirySurvivesSplits(t *testing.T) {
 func TestBagEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startNode(t)
-		got := make(chan Event[string, []int], 10)
+		got := make(chan Event[int, []int], 10)
 		to, err := banyan.Go(n, func(self *banyan.Self) error {
 			for {
-				e, err := banyan.ReceiveOf[Event[string, []int]](self, self)
+				e, err := banyan.ReceiveOf[Event[int, []int]](self, self)
 				if err != nil {
 					return err
 				}
@@ -183,16 +183,16 @@ func TestBagEvents(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := must[*Bag[string, int]](t)(NewBag[string, int](n, "b", Cap(1), Evict(), Events(to)))
-		for _, k := range []string{"x", "y"} {
+		b := must[*Bag[int, int]](t)(NewBag[int, int](n, "b", Cap(1), Evict(), Events(to)))
+		for _, k := range []int{7, 8} {
 			_, _ = b.Insert(k, 1)
 			_, _ = b.Insert(k, 2)
 		}
-		if ok, err := b.Expire("y", time.Second); !ok || err != nil {
+		if ok, err := b.Expire(8, time.Second); !ok || err != nil {
 			t.Error(ok, err)
 		}
 		time.Sleep(5 * time.Second) //lint:sleep virtual time
-		for _, want := range []Event[string, []int]{{"b", Evicted, "x", []int{1, 2}}, {"b", Expired, "y", []int{1, 2}}} {
+		for _, want := range []Event[int, []int]{{"b", Evicted, 7, []int{1, 2}}, {"b", Expired, 8, []int{1, 2}}} {
 			if e := <-got; e.Key != want.Key || e.What != want.What || !slices.Equal(e.Value, want.Value) || e.Table != "b" {
 				t.Error(e)
 			}

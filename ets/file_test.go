@@ -12,33 +12,28 @@ import (
 	"testing"
 )
 
-type person struct {
-	Name string
-	Tags []string
-}
-
 func TestSaveAndLoad(t *testing.T) {
 	n := startNode(t)
 	path := filepath.Join(t.TempDir(), "people")
-	s := must[*OrderedSet[string, person]](t)(NewOrderedSet[string, person](n, ""))
+	s := must[*OrderedSet[string, price]](t)(NewOrderedSet[string, price](n, ""))
 	want := map[string]string{}
 	for i := range 3000 {
 		k := fmt.Sprint(i)
 		want[k] = k
-		_ = s.Insert(k, person{k, []string{"x", k}})
+		_ = s.Insert(k, price{i, []string{"x", k}})
 	}
 	for range 2 { // the second one replaces the first
 		if err := s.Save(path); err != nil {
 			t.Fatal(err)
 		}
 	}
-	r := must[*OrderedSet[string, person]](t)(NewOrderedSet[string, person](n, ""))
+	r := must[*OrderedSet[string, price]](t)(NewOrderedSet[string, price](n, ""))
 	if got, err := r.Load(path); got != 3000 || err != nil {
 		t.Fatal(got, err)
 	}
 	got := map[string]string{}
 	for k, p := range r.All() {
-		got[k] = p.Tags[1]
+		got[k] = p.Notes[1]
 	}
 	if !maps.Equal(got, want) {
 		t.Error(len(got))
@@ -46,7 +41,7 @@ func TestSaveAndLoad(t *testing.T) {
 	if files, _ := os.ReadDir(filepath.Dir(path)); len(files) != 1 {
 		t.Error("something was left behind:", files)
 	}
-	other := must[*Set[string, person]](t)(NewSet[string, person](n, ""))
+	other := must[*Set[string, price]](t)(NewSet[string, price](n, ""))
 	if _, err := other.Load(path); !errors.Is(err, ErrTableType) || other.Len() != 0 {
 		t.Error(err)
 	}

@@ -63,6 +63,7 @@ func (n *quantity) GobDecode(b []byte) error {
 func init() {
 	gob.Register(circle{}) // only *circle is a shape
 	gob.Register(invoice{})
+	gob.Register(borrowed{})
 }
 
 // saveRow writes a file of one row. It uses no table, because each pair of types takes a second to compile.
@@ -154,14 +155,21 @@ func TestValuesLoadBack(t *testing.T) {
 	if err := saveRow(path, noon, noon); err != nil {
 		t.Fatal(err)
 	}
-	s := loaded[time.Time, time.Time](t, path)
-	for _, got := range s.All() {
-		if name, offset := got.Zone(); !got.Equal(noon) || name != "" || offset != 5*60 {
+	if _, err := isolate[time.Time, time.Time](); err != nil {
+		t.Fatal(err)
+	}
+	rows, err := load(path, &info{kind: kindSet, types: typesOf[time.Time, time.Time]()}, func(key, got time.Time) error {
+		name, offset := got.Zone()
+		if !got.Equal(noon) || name != "" || offset != 5*60 {
 			t.Errorf("%v loads as %v", noon, got)
 		}
-	}
-	if _, ok := s.Lookup(noon); ok || s.Len() != 1 {
-		t.Errorf("a time with a named zone is still the same key: update the manual")
+		if key == noon {
+			t.Errorf("a time with a named zone is still the same key: update the manual")
+		}
+		return nil
+	})
+	if rows != 1 || err != nil {
+		t.Errorf("loaded %d rows: %v", rows, err)
 	}
 }
 
@@ -200,20 +208,21 @@ func (b *borrowed) GobDecode(p []byte) error  { b.B = p; return nil }
 
 func TestLoadedRowsAreNotShared(t *testing.T) {
 	const rows = frameRows + 1
-	path, s := filepath.Join(t.TempDir(), "f"), newSet[int, borrowed](t)
+	path, s := filepath.Join(t.TempDir(), "f"), newSet[int, bill](t)
 	buf := make([]byte, 1)
 	for i := range rows {
 		buf[0] = byte(i)
-		if err := s.Insert(i, borrowed{buf}); err != nil {
+		if err := s.Insert(i, bill{Either: borrowed{buf}}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := s.Save(path); err != nil {
 		t.Fatal(err)
 	}
-	s = loaded[int, borrowed](t, path)
+	s = loaded[int, bill](t, path)
 	for i := range 2 * rows {
-		got, _ := s.Lookup(i % rows)
+		row, _ := s.Lookup(i % rows)
+		got := row.Either.(borrowed)
 		if !bytes.Equal(got.B, []byte{byte(i % rows)}) {
 			t.Fatalf("row %d is %v", i%rows, got)
 		}

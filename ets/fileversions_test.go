@@ -57,8 +57,8 @@ func TestFilesOfAllVersions(t *testing.T) {
 			t.Fatal(i, v, ok)
 		}
 	}
-	words := must[*Bag[int, string]](t)(NewBag[int, string](startNode(t), ""))
-	if n, err := words.Load("testdata/words-1.ets"); n != 500 || err != nil {
+	words := &info{kind: kindBag, types: typesOf[int, objects[string]]()}
+	if n, err := load("testdata/words-1.ets", words, func(int, string) error { return nil }); n != 500 || err != nil {
 		t.Error(n, err)
 	}
 	const sample = "testdata/bills-2.ets"
@@ -86,7 +86,7 @@ func TestFilesOfAllVersions(t *testing.T) {
 // TestOldProgramsReadPlainTables: the newer format is for rows that need it.
 func TestOldProgramsReadPlainTables(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
-	if err := newSet[string, [2]int](t).Save(path); err != nil {
+	if err := saveRow(path, "k", [2]int{}); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(path); err != nil || !bytes.Contains(b, []byte("banyan ets 1\n")) {
@@ -123,16 +123,17 @@ func TestSaveWhatCannotBe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	ring := &bill{}
 	ring.Next = []*bill{ring}
-	s := newSet[int, *bill](t)
-	if err := s.Insert(1, ring); err != nil {
+	s := newSet[int, bill](t)
+	if err := s.Insert(1, *ring); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Save(path); err == nil || !strings.Contains(err.Error(), "holds itself") {
 		t.Error(err)
 	}
-	g := newSet[int, ownGobber](t)
-	_ = g.Insert(1, ownGobber{1})
-	if err := g.Save(path); err == nil || !strings.Contains(err.Error(), "not this one") {
+	if err := saveRow(path, 1, ring); err == nil || !strings.Contains(err.Error(), "holds itself") {
+		t.Error(err)
+	}
+	if err := saveRow(path, 1, ownGobber{1}); err == nil || !strings.Contains(err.Error(), "not this one") {
 		t.Error(err)
 	}
 	if files, _ := os.ReadDir(filepath.Dir(path)); len(files) != 0 {

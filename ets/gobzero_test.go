@@ -25,22 +25,18 @@ func (s spelled) GoString() string {
 func TestEmptyElementsOfMaps(t *testing.T) {
 	const n = 1000
 	path := filepath.Join(t.TempDir(), "table")
-	s := newSet[string, map[spelled][]int](t)
 	row := map[spelled][]int{}
 	for i := range n {
 		row[spelled(i)] = []int{}
 	}
-	if err := s.Insert("x", row); err != nil {
+	if err := saveRow(path, "x", row); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Save(path); err != nil {
+	got, err := loadRow[string, map[spelled][]int](path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = s.Delete("x")
-	if _, err := s.Load(path); err != nil {
-		t.Fatal(err)
-	}
-	got, _ := s.Lookup("x")
+	got = copyOfRow(t, got)
 	for k, v := range got {
 		if v == nil {
 			t.Fatalf("the slice of %d is nil", int(k))
@@ -54,18 +50,22 @@ func TestEmptyElementsOfMaps(t *testing.T) {
 // TestEmptyElementOfNaN: no file may end the program that reads it, also if a map has a key that nobody can look up.
 func TestEmptyElementOfNaN(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "table")
-	s := newSet[string, map[float64][]int](t)
-	if err := s.Insert("x", map[float64][]int{math.NaN(): {}, 1: {}}); err != nil {
+	if err := saveRow(path, "x", copyOfRow(t, map[float64][]int{math.NaN(): {}, 1: {}})); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Save(path); err != nil {
+	got, err := loadRow[string, map[float64][]int](path)
+	if err != nil {
 		t.Fatal(err)
 	}
-	_, _ = s.Delete("x")
-	if _, err := s.Load(path); err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := s.Lookup("x"); len(got) != 2 || got[1] == nil {
+	got = copyOfRow(t, got)
+	if len(got) != 2 || got[1] == nil {
 		t.Error(got)
 	}
+}
+
+// copyOfRow returns what a table would return for v.
+func copyOfRow[V anything](t *testing.T, v V) V {
+	t.Helper()
+	copies := must[isolation[V]](t)(isolate[string, V]())
+	return copies.out(must[V](t)(copies.in(v)))
 }

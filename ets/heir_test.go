@@ -13,16 +13,16 @@ import (
 func TestSetHeir(t *testing.T) {
 	n := startNode(t)
 	inProcess(t, n, func(heir *banyan.Self) error {
-		var b *DuplicateBag[string, int]
+		var b *DuplicateBag[int, int]
 		made := make(chan struct{})
 		owner, err := banyan.Go(heir, func(self *banyan.Self) (err error) {
-			if b, err = NewDuplicateBag[string, int](self, "", Heir(self.PID(), nil)); err != nil {
+			if b, err = NewDuplicateBag[int, int](self, "", Heir(self.PID(), nil)); err != nil {
 				return err
 			}
 			if err = b.SetHeir(self, heir.PID(), "data"); err != nil {
 				return err
 			}
-			_ = b.Insert("a", 1)
+			_ = b.Insert(1, 1)
 			close(made)
 			_, err = banyan.ReceiveOf[string](self, self)
 			return err
@@ -37,8 +37,8 @@ func TestSetHeir(t *testing.T) {
 		if err := banyan.Send(heir, owner, "end"); err != nil {
 			return err
 		}
-		got, err := banyan.ReceiveOf[Transfer[*DuplicateBag[string, int]]](heir, heir)
-		if err != nil || got.From != owner || got.Data != "data" || len(got.Table.Lookup("a")) != 1 || got.Table.Owner() != heir.PID() {
+		got, err := banyan.ReceiveOf[Transfer[*DuplicateBag[int, int]]](heir, heir)
+		if err != nil || got.From != owner || got.Data != "data" || len(got.Table.Lookup(1)) != 1 || got.Table.Owner() != heir.PID() {
 			t.Error(got, err)
 		}
 		return got.Table.Drop()

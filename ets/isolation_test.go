@@ -15,32 +15,33 @@ type loose struct {
 // TestRowsAreIsolated: whatever comes in or goes out of a table, by every way there is, is nobody else's.
 func TestRowsAreIsolated(t *testing.T) {
 	n := startNode(t)
-	s := must[*OrderedSet[string, loose]](t)(NewOrderedSet[string, loose](n, ""))
-	in := loose{[]string{"a"}, &loose{tags: []string{"b"}}}
-	if err := s.Insert("k", in); err != nil {
+	s := must[*OrderedSet[int, bill]](t)(NewOrderedSet[int, bill](n, ""))
+	in := bill{Lines: []string{"a"}, Either: loose{next: &loose{tags: []string{"b"}}}}
+	if err := s.Insert(1, in); err != nil {
 		t.Fatal(err)
 	}
-	snap := must[*OrderedSnapshot[string, loose]](t)(s.Snapshot())
-	spoil := func(v loose) {
+	snap := must[*OrderedSnapshot[int, bill]](t)(s.Snapshot())
+	spoil := func(v bill) {
 		t.Helper()
-		if v.tags[0] != "a" || v.next.tags[0] != "b" {
-			t.Fatal("the row was changed:", v.tags, v.next.tags)
+		next := v.Either.(loose).next
+		if v.Lines[0] != "a" || next.tags[0] != "b" {
+			t.Fatal("the row was changed:", v.Lines, next.tags)
 		}
-		v.tags[0], v.next.tags[0] = "x", "x"
+		v.Lines[0], next.tags[0] = "x", "x"
 	}
 	spoil(in)
-	one, _ := s.Lookup("k")
+	one, _ := s.Lookup(1)
 	spoil(one)
 	for _, v := range s.All() {
 		spoil(v)
 	}
-	for _, v := range s.Range(From("a")) {
+	for _, v := range s.Range(From(0)) {
 		spoil(v)
 	}
-	for _, v := range s.Backward(From("a")) {
+	for _, v := range s.Backward(From(0)) {
 		spoil(v)
 	}
-	for _, v := range s.SelectRange(From("a"), func(string, loose) bool { return true }) {
+	for _, v := range s.SelectRange(From(0), func(int, bill) bool { return true }) {
 		spoil(v)
 	}
 	_, v, _ := s.First()
@@ -48,30 +49,30 @@ func TestRowsAreIsolated(t *testing.T) {
 	for _, v := range snap.All() {
 		spoil(v)
 	}
-	for _, v := range snap.Range(From("a")) {
+	for _, v := range snap.Range(From(0)) {
 		spoil(v)
 	}
-	v, _ = snap.Lookup("k")
+	v, _ = snap.Lookup(1)
 	spoil(v)
-	got, kept, err := s.Compute("k", func(v loose, _ bool) (loose, bool) { return v, true })
+	got, kept, err := s.Compute(1, func(v bill, _ bool) (bill, bool) { return v, true })
 	if !kept || err != nil {
 		t.Fatal(kept, err)
 	}
 	spoil(got)
-	if ok, err := s.InsertNew("n", v); !ok || err != nil {
+	if ok, err := s.InsertNew(2, v); !ok || err != nil {
 		t.Fatal(ok, err)
 	}
-	taken, _, _ := s.Take("k")
+	taken, _, _ := s.Take(1)
 	spoil(taken)
-	v, _ = snap.Lookup("k")
+	v, _ = snap.Lookup(1)
 	spoil(v)
 
-	d := must[*DuplicateBag[string, []string]](t)(NewDuplicateBag[string, []string](n, ""))
+	d := must[*DuplicateBag[int, *loose]](t)(NewDuplicateBag[int, *loose](n, ""))
 	list := []string{"a"}
-	_ = d.Insert("k", list)
+	_ = d.Insert(1, &loose{tags: list})
 	list[0] = "x"
 	for range 2 {
-		got := d.Lookup("k")[0]
+		got := d.Lookup(1)[0].tags
 		if got[0] != "a" {
 			t.Error("a bag's value was changed")
 		}
@@ -81,47 +82,42 @@ func TestRowsAreIsolated(t *testing.T) {
 
 func TestRefusedTypes(t *testing.T) {
 	n := startNode(t)
-	if _, err := NewSet[*int, int](n, ""); err == nil {
+	if _, err := isolate[*int, int](); err == nil {
 		t.Error("a key that can be changed")
 	}
 	if _, err := NewSet[int, chan int](n, ""); err == nil {
 		t.Error("a value that cannot be copied")
 	}
-	s := must[*Set[int, any]](t)(NewSet[int, any](n, ""))
-	if err := s.Insert(1, make(chan int)); err == nil || s.Has(1) {
+	s := must[*Set[int, bill]](t)(NewSet[int, bill](n, ""))
+	if err := s.Insert(1, bill{Either: make(chan int)}); err == nil || s.Has(1) {
 		t.Error("a value that cannot be copied, in an interface:", err)
 	}
 }
 
-// rigid says that it does not change.
-type rigid struct{ v []int }
-
-func (rigid) Immutable() {}
-
 // TestCheckedFindsAChangedRow: in debug mode a write to a shared value comes to light at the next read, by whatever way.
 func TestCheckedFindsAChangedRow(t *testing.T) {
-	for name, read := range map[string]func(*OrderedSet[string, rigid]){
-		"lookup": func(s *OrderedSet[string, rigid]) { s.Lookup("k") },
-		"all": func(s *OrderedSet[string, rigid]) {
+	for name, read := range map[string]func(*OrderedSet[int, deep]){
+		"lookup": func(s *OrderedSet[int, deep]) { s.Lookup(1) },
+		"all": func(s *OrderedSet[int, deep]) {
 			for range s.All() {
 			}
 		},
-		"range": func(s *OrderedSet[string, rigid]) { s.First() },
+		"range": func(s *OrderedSet[int, deep]) { s.First() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			var found []Violation
-			s := must[*OrderedSet[string, rigid]](t)(NewOrderedSet[string, rigid](startNode(t), "t", Checked(func(v Violation) { found = append(found, v) })))
-			v := rigid{[]int{1, 2}}
-			_ = s.Insert("k", v)
-			_ = s.Insert("other", rigid{[]int{1, 2}})
+			s := must[*OrderedSet[int, deep]](t)(NewOrderedSet[int, deep](startNode(t), "t", Checked(func(v Violation) { found = append(found, v) })))
+			v := deep{list: []int{1, 2}}
+			_ = s.Insert(1, v)
+			_ = s.Insert(2, deep{list: []int{1, 2}})
 			if read(s); len(found) != 0 {
 				t.Fatal("nothing changed:", found)
 			}
-			v.v[1] = 3
-			if read(s); len(found) != 1 || found[0].Key != "k" || found[0].Table != "t" {
+			v.list[1] = 3
+			if read(s); len(found) != 1 || found[0].Key != "1" || found[0].Table != "t" {
 				t.Error(found)
 			}
-			_ = s.Insert("k", v)
+			_ = s.Insert(1, v)
 			if read(s); len(found) != 1 {
 				t.Error("it is another row now:", found)
 			}
@@ -130,10 +126,10 @@ func TestCheckedFindsAChangedRow(t *testing.T) {
 }
 
 func TestCheckedPanicsByDefault(t *testing.T) {
-	s := must[*Set[string, rigid]](t)(NewSet[string, rigid](startNode(t), "t", Checked(nil)))
-	v := rigid{[]int{1}}
-	_ = s.Insert("k", v)
-	v.v[0] = 2
+	s := must[*Set[int, deep]](t)(NewSet[int, deep](startNode(t), "t", Checked(nil)))
+	v := deep{list: []int{1}}
+	_ = s.Insert(1, v)
+	v.list[0] = 2
 	defer func() {
 		err, _ := recover().(error)
 		if got := (Violation{}); !errors.As(err, &got) {
@@ -141,11 +137,12 @@ func TestCheckedPanicsByDefault(t *testing.T) {
 		}
 		audit(t, s.core)
 	}()
-	s.Lookup("k")
+	s.Lookup(1)
 }
 
 // deep says that it does not change, and has what can: pointers, maps, interfaces, a cycle.
 type deep struct {
+	list  []int
 	next  *deep
 	names map[string]*int
 	other any

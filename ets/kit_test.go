@@ -11,6 +11,19 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
+// A table with new type arguments takes seconds to compile, and again in package ets_test. Use one of these:
+//
+//	int, int        rows without pointers, also in bags
+//	string, int     keys with pointers
+//	int, string     values with pointers that are shared
+//	int, deep       values that claim to be immutable
+//	int, bill       values that are copied; the field Either holds a value of any other type
+//	string, price   values that are copied and sent to other nodes
+//	float64, int8   NaN keys and counters that overflow
+//	int, *loose     values that are copied, in bags
+//
+// To test how a type is stored in a file, use saveRow and loadRow, which need no table.
+
 func startNode(t testing.TB) *banyan.Node {
 	t.Helper()
 	n, err := banyan.Start("ets@127.0.0.1", banyan.WithLogger(slog.New(slog.NewTextHandler(io.Discard, nil))))

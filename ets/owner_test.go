@@ -209,16 +209,16 @@ func TestAccess(t *testing.T) {
 			read, write error
 		}{{Public, nil, nil}, {Protected, nil, ErrAccess}, {Private, ErrAccess, ErrAccess}} {
 			name := banyan.Atom(tc.access.String())
-			if _, err := NewBag[string, int](self, name, With(tc.access)); err != nil {
+			if _, err := NewBag[int, int](self, name, With(tc.access)); err != nil {
 				return err
 			}
-			if _, err := ReadBag[string, int](n, name); !errors.Is(err, tc.read) {
+			if _, err := ReadBag[int, int](n, name); !errors.Is(err, tc.read) {
 				t.Error(name, "read:", err)
 			}
-			if _, err := OpenBag[string, int](n, name); !errors.Is(err, tc.write) {
+			if _, err := OpenBag[int, int](n, name); !errors.Is(err, tc.write) {
 				t.Error(name, "write:", err)
 			}
-			if _, err := OpenBag[string, int](self, name); err != nil {
+			if _, err := OpenBag[int, int](self, name); err != nil {
 				t.Error(name, "owner:", err)
 			}
 		}
@@ -232,13 +232,13 @@ func TestNamesAndTypes(t *testing.T) {
 	if _, err := NewDuplicateBag[int, int](n, "s"); !errors.Is(err, banyan.ErrNameTaken) {
 		t.Error(err)
 	}
-	if _, err := ReadSet[string, string](n, "s"); !errors.Is(err, ErrTableType) {
+	if _, err := ReadSet[string, price](n, "s"); !errors.Is(err, ErrTableType) {
 		t.Error(err)
 	}
 	if _, err := ReadOrderedSet[string, int](n, "s"); !errors.Is(err, ErrTableType) {
 		t.Error(err)
 	}
-	if _, err := ReadDuplicateBag[string, int](n, "other"); !errors.Is(err, ErrNoTable) {
+	if _, err := ReadDuplicateBag[int, int](n, "other"); !errors.Is(err, ErrNoTable) {
 		t.Error(err)
 	}
 	if _, err := NewSet[string, int]((*banyan.Node)(nil), ""); !errors.Is(err, banyan.ErrNoNode) {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ets_test
+package ets
 
 import (
 	"context"
@@ -12,7 +12,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/ets"
 )
 
 type price struct {
@@ -22,8 +21,8 @@ type price struct {
 
 func init() {
 	banyan.RegisterType[price]("price")
-	ets.RegisterRemote[string, price]()
-	ets.RegisterRemote[int, int]()
+	RegisterRemote[string, price]()
+	RegisterRemote[int, int]()
 }
 
 // TestRemote reads tables of another node by the same interface as one's own.
@@ -31,11 +30,11 @@ func TestRemote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
 		a, b := c.Node("a@sim"), c.Node("b@sim")
-		prices, err := ets.NewSet[string, price](b, "prices")
+		prices, err := NewSet[string, price](b, "prices")
 		if err != nil {
 			t.Fatal(err)
 		}
-		ints, err := ets.NewOrderedSet[int, int](b, "ints")
+		ints, err := NewOrderedSet[int, int](b, "ints")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +42,7 @@ func TestRemote(t *testing.T) {
 			_ = prices.Insert(fmt.Sprint(i), price{i, []string{"n"}})
 			_ = ints.Insert(i, -i)
 		}
-		for _, err := range []error{second(ets.Serve(b, prices.Reader)), second(ets.Serve(b, ints.Reader))} {
+		for _, err := range []error{second(Serve(b, prices.Reader)), second(Serve(b, ints.Reader))} {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -51,11 +50,11 @@ func TestRemote(t *testing.T) {
 		c.Connect()
 		ctx, cancel := context.WithTimeout(a.Context(t.Context()), time.Minute)
 		defer cancel()
-		for _, src := range []ets.Source[string, price]{prices, ets.At[string, price]("prices", "b@sim")} {
+		for _, src := range []Source[string, price]{prices, At[string, price]("prices", "b@sim")} {
 			if v, err := src.Get(ctx, "7"); err != nil || v.Cents != 7 || v.Notes[0] != "n" {
 				t.Error(v, err)
 			}
-			if _, err := src.Get(ctx, "none"); !errors.Is(err, ets.ErrNoRow) {
+			if _, err := src.Get(ctx, "none"); !errors.Is(err, ErrNoRow) {
 				t.Error(err)
 			}
 			if n, err := src.Size(ctx); n != 2000 || err != nil {
@@ -66,9 +65,9 @@ func TestRemote(t *testing.T) {
 				t.Error(len(seen), err)
 			}
 		}
-		for _, src := range []ets.OrderedSource[int, int]{ints, ets.At[int, int]("ints", "b@sim")} {
+		for _, src := range []OrderedSource[int, int]{ints, At[int, int]("ints", "b@sim")} {
 			next := 100
-			if err := src.EachIn(ctx, ets.Between(100, 900), func(k, v int) bool {
+			if err := src.EachIn(ctx, Between(100, 900), func(k, v int) bool {
 				if k != next || v != -k {
 					t.Error(k, v)
 				}
@@ -78,14 +77,14 @@ func TestRemote(t *testing.T) {
 				t.Error(next, err)
 			}
 		}
-		if err := ets.At[string, price]("prices", "b@sim").EachIn(ctx, ets.From("a"), func(string, price) bool { return true }); !errors.Is(err, ets.ErrTableType) {
+		if err := At[string, price]("prices", "b@sim").EachIn(ctx, From("a"), func(string, price) bool { return true }); !errors.Is(err, ErrTableType) {
 			t.Error(err)
 		}
-		if _, err := ets.At[int, int]("nothing", "b@sim").Get(ctx, 1); !errors.Is(err, banyan.ErrNoProcess) {
+		if _, err := At[int, int]("nothing", "b@sim").Get(ctx, 1); !errors.Is(err, banyan.ErrNoProcess) {
 			t.Error(err)
 		}
 		_ = ints.Drop()
-		if _, err := ets.At[int, int]("ints", "b@sim").Size(ctx); !errors.Is(err, ets.ErrNoTable) {
+		if _, err := At[int, int]("ints", "b@sim").Size(ctx); !errors.Is(err, ErrNoTable) {
 			t.Error(err)
 		}
 	})

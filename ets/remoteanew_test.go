@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package ets_test
+package ets
 
 import (
 	"errors"
@@ -10,10 +10,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/ets"
 )
 
-func init() { ets.RegisterRemote[int, string]() }
+func init() { RegisterRemote[int, string]() }
 
 // serveAnew has a process of the node own and serve a table, until stop is called.
 func serveAnew(t *testing.T, n *banyan.Node, ordered bool) (stop func()) {
@@ -22,15 +21,15 @@ func serveAnew(t *testing.T, n *banyan.Node, ordered bool) (stop func()) {
 	_, err := banyan.Go(n, func(self *banyan.Self) error {
 		defer close(down)
 		var insert func(int, int) error
-		var r ets.Reader[int, int]
+		var r Reader[int, int]
 		if ordered {
-			s, err := ets.NewOrderedSet[int, int](self, "anew")
+			s, err := NewOrderedSet[int, int](self, "anew")
 			if err != nil {
 				return err
 			}
 			insert, r = s.Insert, s.Reader
 		} else {
-			s, err := ets.NewSet[int, int](self, "anew")
+			s, err := NewSet[int, int](self, "anew")
 			if err != nil {
 				return err
 			}
@@ -39,7 +38,7 @@ func serveAnew(t *testing.T, n *banyan.Node, ordered bool) (stop func()) {
 		for i := range 5000 {
 			_ = insert(i, i)
 		}
-		_, err := ets.Serve(self, r)
+		_, err := Serve(self, r)
 		up <- err
 		<-gate
 		return errors.New("crash")
@@ -61,7 +60,7 @@ func TestRemoteTableMadeAnew(t *testing.T) {
 			c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
 			stop := serveAnew(t, c.Node("b@sim"), ordered)
 			n := 0
-			err := ets.At[int, int]("anew", "b@sim").Each(c.Node("a@sim").Context(t.Context()), func(int, int) bool {
+			err := At[int, int]("anew", "b@sim").Each(c.Node("a@sim").Context(t.Context()), func(int, int) bool {
 				n++
 				if n == 1000 {
 					stop()
@@ -69,7 +68,7 @@ func TestRemoteTableMadeAnew(t *testing.T) {
 				}
 				return true
 			})
-			if !errors.Is(err, ets.ErrNoTable) {
+			if !errors.Is(err, ErrNoTable) {
 				t.Errorf("ordered %v: %d rows, %v", ordered, n, err)
 			}
 			stop()
@@ -82,11 +81,11 @@ func TestRemoteLargeRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
 		b := c.Node("b@sim")
-		o, err := ets.NewOrderedSet[int, string](b, "ordered")
+		o, err := NewOrderedSet[int, string](b, "ordered")
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, err := ets.NewSet[int, string](b, "set")
+		s, err := NewSet[int, string](b, "set")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,12 +95,12 @@ func TestRemoteLargeRows(t *testing.T) {
 			_ = o.Insert(i, large)
 			_ = s.Insert(i, large)
 		}
-		for _, r := range []ets.Reader[int, string]{o.Reader, s.Reader} {
-			if _, err := ets.Serve(b, r); err != nil {
+		for _, r := range []Reader[int, string]{o.Reader, s.Reader} {
+			if _, err := Serve(b, r); err != nil {
 				t.Fatal(err)
 			}
 			seen := map[int]int{}
-			err := ets.At[int, string](r.Name(), "b@sim").Each(c.Node("a@sim").Context(t.Context()), func(k int, v string) bool {
+			err := At[int, string](r.Name(), "b@sim").Each(c.Node("a@sim").Context(t.Context()), func(k int, v string) bool {
 				seen[k] += len(v)
 				return true
 			})

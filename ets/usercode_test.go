@@ -133,8 +133,8 @@ func TestClonePanicsInEvent(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := must[*Set[int, touchy]](t)(NewSet[int, touchy](n, "touchy", Events(to), TTL(time.Second)))
-		_ = s.Insert(1, touchy{})
+		s := must[*Set[int, bill]](t)(NewSet[int, bill](n, "touchy", Events(to), TTL(time.Second)))
+		_ = s.Insert(1, bill{Either: touchy{}})
 		touchyBad.Store(true)
 		defer touchyBad.Store(false)
 		time.Sleep(5 * time.Second) //lint:sleep virtual time
@@ -205,7 +205,7 @@ func TestExpiryOfOddKeysAndTimes(t *testing.T) {
 		if v, err := Add(s, "counter", 1); v != 2 || err != nil {
 			t.Error(v, err)
 		}
-		f := must[*OrderedSet[float64, int]](t)(NewOrderedSet[float64, int](n, ""))
+		f := must[*OrderedSet[float64, int8]](t)(NewOrderedSet[float64, int8](n, ""))
 		_ = f.InsertFor(math.NaN(), 1, time.Minute)
 		time.Sleep(2 * time.Minute) //lint:sleep virtual time
 		if !s.Has("long") {
