@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package liveness_test
+package db_test
 
 import (
 	"log/slog"
