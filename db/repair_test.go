@@ -157,6 +157,13 @@ func TestRepairWaitsUntilSafe(t *testing.T) {
 			damage(t, p, "n1@sim")
 			wantNoRepair(t, p, "n1@sim", "n2@sim: verify")
 		},
+		"undiscovered damage to a log": func(t *testing.T) {
+			p := repairParty(t, 3)
+			spoil(t, p.fs["n2@sim"], "db/log", ".sst", flipBit)
+			defer spoil(t, p.fs["n2@sim"], "db/log", ".sst", flipBit) // flips it back, because Close reads the table
+			damage(t, p, "n1@sim")
+			wantNoRepair(t, p, "n1@sim", "n2@sim: verify db/log")
+		},
 		"one copy": func(t *testing.T) {
 			p := repairParty(t, 3)
 			partitioned[int, int](t, p.dbs["n1@sim"], "single", Replicas(1))

@@ -78,6 +78,7 @@ func TestSubscribeWithoutReplicas(t *testing.T) {
 		p.opts.NoReplicas = true
 		p.start(p.names[3])
 		writer, reader := p.dbs[p.names[0]], p.dbs[p.names[3]]
+		older := countsTable(t, writer, "older", Partitioned())
 		table := countsTable(t, writer, "counts", Partitioned())
 		other := countsTable(t, writer, "other", Partitioned())
 		pause(t.Context(), 20*time.Second) // leaders settle
@@ -92,6 +93,13 @@ func TestSubscribeWithoutReplicas(t *testing.T) {
 		for i := range int64(20) {
 			mustAdd(t, writer, table, fmt.Sprint(i))
 			p.until(tokenPoll/4, "a notice", func() bool { return m.sum.Load() == i+1 })
+		}
+		// Rows with one key are in one group, so one batch has both tables, in either order.
+		for i, second := range []*Table[string, int]{other, older} {
+			update(t, writer, func(tx *Tx) error {
+				return errors.Join(second.Put(tx, "both", 1), table.Put(tx, "both", i+1))
+			})
+			p.until(tokenPoll/4, "a notice of a change of two tables", func() bool { return m.sum.Load() == int64(21+i) })
 		}
 		if err := writer.Drop(t.Context(), "counts"); err != nil {
 			t.Fatal(err)

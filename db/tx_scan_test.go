@@ -75,6 +75,37 @@ func TestLongScanUnderWrites(t *testing.T) {
 	}
 }
 
+// The second pass must also hold the groups in which the first has only looked up a row.
+func TestLongScanWithLookupUnderWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 1, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		l := newLedger(p)
+		d, table := p.dbs[p.names[0]], l.table(p.names[0])
+		rates := countsTable(t, d, "rates", Stored(RAM)) // in none of the ledger's groups
+		mustAdd(t, d, rates, "rate")
+		passes := 0
+		err := d.View(t.Context(), func(tx *Tx) error {
+			passes++
+			if _, err := rates.Get(tx, "rate"); err != nil {
+				return err
+			}
+			for _, err := range table.All(tx, Range[int]{}) {
+				if err != nil {
+					return err
+				}
+			}
+			want(t, l.transfer(t.Context(), d, table), nil)
+			pause(t.Context(), time.Second)
+			return nil
+		})
+		if err != nil || passes != 2 {
+			t.Errorf("%d passes: %v", passes, err)
+		}
+	})
+}
+
 // follow keeps a copy of the ledger on a node. It reads only after a notice, and slowly.
 func (l *ledger) follow(name string) (current func() bool) {
 	t, d, table := l.p.t, l.p.dbs[name], l.table(name)

@@ -114,6 +114,12 @@ type payment struct {
 	due    time.Time
 }
 
+// queueEnds has fields that are equal while they are nil, and yet share nothing.
+type queueEnds struct {
+	first, last *payment
+	count       int
+}
+
 type privateMessage struct {
 	Time    option[time.Time]
 	Payment *option[payment]
@@ -122,6 +128,7 @@ type privateMessage struct {
 	Any     any
 	Inner   option[any]
 	Pointer option[[]*payment]
+	Ends    option[queueEnds]
 	Set     stamps
 	Labeled labeled[time.Time]
 	Nested  option[labeled[int]]
@@ -157,7 +164,7 @@ func randomPrivateMessage(r *rand.Rand) privateMessage {
 		Set:     stamps{map[time.Time]struct{}{at().UTC(): {}, at().UTC(): {}, at().UTC(): {}}},
 		Labeled: labeled[time.Time]{unique.Make("a"), at(), "note"}, Nested: some(labeled[int]{unique.Make("b"), 1, "c"}),
 		URL:  url.URL{Scheme: "HTTP", User: url.User("ann"), Host: "example.com", Path: "relative"},
-		Text: at(), Price: amount(),
+		Text: at(), Price: amount(), Ends: some(queueEnds{first: nil, last: nil, count: 1}),
 	}
 }
 

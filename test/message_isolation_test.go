@@ -137,13 +137,17 @@ func TestSentValuesAreCopied(t *testing.T) {
 		later(t, n, a, func(*banyan.Self) error { <-hold; return nil })
 		p := newParcel()
 		s := []int{1}
-		sendAll(t, n, a.PID(), p, s)
+		empty := make([]int, 0, 1)
+		sendAll(t, n, a.PID(), p, s, empty)
 		p.spoil()
 		s[0] = 2
 		close(hold)
 		whole(t, "send", next(t, l.infos))
 		if got := nextOf[[]int](t, l.infos); got[0] != 1 {
 			t.Error("a sent slice was changed")
+		}
+		if got := append(nextOf[[]int](t, l.infos), 1); &got[0] == &empty[:1][0] {
+			t.Error("an empty slice shares its capacity")
 		}
 	})
 }
