@@ -25,7 +25,7 @@ func TestHandOverLeavesNoVote(t *testing.T) {
 					groups++
 				}
 			}
-			return groups, slices.Contains(slices.Concat(p.dbs[name].leaseVoters()...), st.Node)
+			return groups, slices.Contains(slices.Concat(databaseOf(p.dbs[name]).leaseVoters()...), st.Node)
 		}
 		voter := slices.IndexFunc(p.names, func(name string) bool {
 			groups, leases := votes(name)

@@ -49,15 +49,15 @@ func wantBlocked(t *testing.T, d *DB, first, second func(*Tx) error) {
 		return parts[0]
 	}
 	held, other := partOf(first), partOf(second)
-	id := txn.Entry{Session: d.txns().Session, Start: 1, Record: held.Group + 1}
-	id.Seq, id.Low = d.txns().Numbers.Begin()
-	want(t, orPanic(d.txns().Prepare(t.Context(), held, id)).Verdict, txn.Prepared)
+	id := txn.Entry{Session: databaseOf(d).txns().Session, Start: 1, Record: held.Group + 1}
+	id.Seq, id.Low = databaseOf(d).txns().Numbers.Begin()
+	want(t, orPanic(databaseOf(d).txns().Prepare(t.Context(), held, id)).Verdict, txn.Prepared)
 
-	out, _, err := d.txns().Commit(t.Context(), 2, []twophase.Part{other})
+	out, _, err := databaseOf(d).txns().Commit(t.Context(), 2, []twophase.Part{other})
 	if out.Verdict != txn.Blocked || err != nil {
 		t.Errorf("got verdict %v and error %v, want Blocked", out.Verdict, err)
 	}
 
 	abort := &txn.Entry{Kind: txn.KindResolve, Session: id.Session, Seq: id.Seq}
-	want(t, orPanic(d.txns().Propose(t.Context(), held.Shard, abort)).Verdict, txn.Closed)
+	want(t, orPanic(databaseOf(d).txns().Propose(t.Context(), held.Shard, abort)).Verdict, txn.Closed)
 }
