@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"hash/maphash"
+	"math/rand/v2"
 	"reflect"
 	"strings"
 	"sync/atomic"
@@ -25,13 +26,23 @@ import (
 //
 // A second call asks the shard for the process, and remembers the answer.
 
-// recentKeys remembers, by their hashes, some of the keys that this node has called.
-type recentKeys [1 << 15]atomic.Uint32
+// recentKeys remembers, by their hashes, some of the keys that this node has called. A hash selects a set of several
+// slots. With one slot, two keys that share it and are called in turns would evict each other, and always be new.
+type recentKeys [1 << 12][8]atomic.Uint32
 
 // add reports whether the key is new.
 func (r *recentKeys) add(kind *entityKind, key string) bool {
 	h := maphash.String(keySeed, key) ^ maphash.String(keySeed, kind.d.name)<<1
-	return r[h%uint64(len(r))].Swap(uint32(h>>32)) != uint32(h>>32)
+	set, tag := &r[h%uint64(len(r))], uint32(h>>32)
+	for i := range set {
+		if set[i].Load() == 0 && set[i].CompareAndSwap(0, tag) {
+			return true
+		}
+		if set[i].Load() == tag {
+			return false
+		}
+	}
+	return set[rand.N(len(set))].Swap(tag) != tag
 }
 
 const (
