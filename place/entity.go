@@ -128,6 +128,11 @@ func (k *entityKind) ShardOf(key string) int {
 	if l := k.last.Load(); l != nil && !l.p.closing.Load() {
 		return l.tree.shardOf(key).part.Number
 	}
+	for _, v := range placers.Range { // in a test, other nodes may still run
+		if l := v.(*Placer).kinds[k]; l != nil {
+			return l.tree.shardOf(key).part.Number
+		}
+	}
 	return store.ShardOf(key, max(k.d.shards, 1))
 }
 

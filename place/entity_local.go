@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -59,7 +61,11 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")
 	}
 	l := &localKind{logs: p.logsOf(d), p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
-	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
+	swap, err := p.shardSwap(ctx, d)
+	if err != nil {
+		return err
+	}
+	kind := store.Kind{Name: d.name, Shards: swap.Apply(d.shards), Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
 	l.indexes, err = p.checkIndexes(k)
 	if err != nil {
 		return err
@@ -67,9 +73,9 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	kind.Indexes = l.indexes
 	kind.Check = func(recorded int, raised bool) error {
 		if raised {
-			return wrongShards(d, recorded)
+			return wrongShards(d, swap.Apply(recorded))
 		}
-		return p.checkShards(ctx, d, recorded)
+		return p.checkShards(ctx, d, swap, recorded)
 	}
 	var shards int
 	l.space, shards, err = p.store.Entities(ctx, kind)
@@ -88,17 +94,31 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	return nil
 }
 
+// shardSwap returns how a test reduces the shards of a kind. Outside tests, it returns the zero value.
+func (p *Placer) shardSwap(ctx context.Context, d *declaration) (placehook.ShardSwap, error) {
+	few := nodelocal.Get[*placehook.FewShards](p.node)
+	if few == nil {
+		return placehook.ShardSwap{}, nil
+	}
+	stored, err := p.store.Shards(ctx, d.name)
+	if err != nil {
+		return placehook.ShardSwap{}, err
+	}
+	return few.Swap(d.name, d.shards, stored[0]), nil
+}
+
 // checkShards refuses a number of shards that differs from that of a running node, or from the recorded one if states
 // are saved. A kind that saves nothing may change its number when all its nodes restart.
-func (p *Placer) checkShards(ctx context.Context, d *declaration, recorded int) error {
+func (p *Placer) checkShards(ctx context.Context, d *declaration, swap placehook.ShardSwap, recorded int) error {
 	if recorded != 0 && d.saving != unsaved {
-		return wrongShards(d, recorded)
+		return wrongShards(d, swap.Apply(recorded))
 	}
 	for node, names := range p.takers(p.node.Context(ctx)).declared {
 		n := 0
 		for names[d.name+"/shard/"+strconv.Itoa(n)] {
 			n++
 		}
+		n = swap.Apply(n)
 		if n != 0 && n != d.shards {
 			return fmt.Errorf("Shards is %d here, but %d on node %s: "+shardsRemedy, d.shards, n, node, n)
 		}

@@ -81,9 +81,18 @@ func (internals) AwaitingBuild(p *Placer) (n int, example string) {
 func (internals) MoveProcess(ctx context.Context, p *Placer, name string) error {
 	kind, key, _ := strings.Cut(name, ":")
 	if k := p.kindNamed(kind); k != nil {
-		return k.Move(ctx, k.ShardOf(key), p.node.Name())
+		return k.Move(ctx, p.kinds[k].tree.shardOf(key).part.Number, p.node.Name())
 	}
 	return p.Move(ctx, name, p.node.Name())
+}
+
+// ShardOf is Kind.ShardOf in the cluster of p. It reports whether p has the kind.
+func (internals) ShardOf(p *Placer, kind, key string) (int, bool) {
+	k := p.kindNamed(kind)
+	if k == nil {
+		return 0, false
+	}
+	return p.kinds[k].tree.shardOf(key).part.Number, true
 }
 
 // LeaveAttemptRow writes, for a test, what release cf9841e8 leaves when its node dies during the first reminder of an

@@ -52,6 +52,7 @@ type serviceParts struct {
 	offsets  *wallclock.Offsets // only this module's tests can pass them
 	machines *machines          // likewise; nil if they were not passed
 
+	fewShards bool       // FewShards was passed
 	rehearsal *rehearsal // nil outside Rehearse
 }
 
@@ -66,6 +67,7 @@ type Cluster struct {
 	doze  *doze.Clock
 	crash *crashRun // nil outside EveryCrash and EveryDeploy
 	jobs  placehook.Builds
+	few   placehook.FewShards // used if parts.fewShards
 
 	mu        sync.Mutex
 	startDB   []startDBFunc          // by node; each keeps the files of its database across restarts
@@ -113,11 +115,11 @@ const (
 // Run starts a cluster of the given number of nodes that all declare placed, and calls f. Each node keeps its database
 // in memory, across restarts. If a node does not start, the test fails with the error and f is not called.
 //
-// To run the options of a service too, use [RunService].
+// To run the options of a service too, use [RunService]. To start faster, add [FewShards] to placed.
 func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 	t.Helper()
 	parts := parse(t, nil)
-	parts.Placed = placed
+	parts.Placed, parts.fewShards = cutFewShards(placed)
 	run(t, nodes, parts, nil, f)
 }
 
@@ -150,6 +152,7 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 	if err != nil {
 		t.Fatalf("servicetest: %v", err)
 	}
+	parts.Placed, parts.fewShards = cutFewShards(parts.Placed)
 	return parts
 }
 
@@ -295,6 +298,9 @@ func (c *Cluster) hook(in *incarnation) {
 	node := in.service.Node
 	nodelocal.Set[turn.Strict](node, func(err error) { c.t.Errorf("servicetest: %v", err) })
 	nodelocal.Set(node, &c.jobs)
+	if c.parts.fewShards {
+		nodelocal.Set(node, &c.few)
+	}
 	nodelocal.Set(node, placehook.Rehearsal(c.parts.rehearsal != nil))
 	if r := c.crash; r != nil && r.next != nil {
 		nodelocal.Set(node, r.renames.observer(r.deploying.Load()))

@@ -31,6 +31,7 @@ func EveryDeploy(t *testing.T, scenario func(*Cluster), check func(*Cluster) err
 	t.Helper()
 	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, current), next: new(parse(t, next))}
 	test.next.NodeOptions = test.parts.NodeOptions
+	test.parts.fewShards = test.parts.fewShards || test.next.fewShards
 	test.runAll()
 	if !test.failed() && os.Getenv(crashVariable) == "" {
 		test.runHeldRollouts()

@@ -12,6 +12,11 @@
 // The test fails if a message whose ReadOnly method returns true changes a saved state. In production nothing checks
 // that, because the check would encode the state.
 //
+// # Start faster
+//
+// A kind has 256 shards by default, and starting them is most of the cost of a short test. Add [FewShards] to the
+// declarations, unless the test is about shards.
+//
 // # Test a whole service
 //
 // [RunService] takes the arguments of service.Main, options included. A later service.Provide replaces an earlier one

@@ -27,8 +27,12 @@ type Kind interface {
 func (c *Cluster) Move(kind Kind, key string, node int) {
 	c.t.Helper()
 	err := errors.New("the node is down")
-	if c.running(node) != nil {
-		err = kind.Move(c.On(node), kind.ShardOf(key), banyan.Atom(nodeName(node)))
+	if in := c.running(node); in != nil {
+		shard, ok := placeHooks.ShardOf(in.service.Placer, kind.Name(), key) // a parallel test may have other shards
+		if !ok {
+			shard = kind.ShardOf(key)
+		}
+		err = kind.Move(c.On(node), shard, banyan.Atom(nodeName(node)))
 	}
 	if errors.Is(err, place.ErrNotStarted) {
 		err = fmt.Errorf("%w: pass the declaration of the build that the node runs", err)

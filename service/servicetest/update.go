@@ -33,7 +33,7 @@ const (
 func (c *Cluster) Update(node int, placed ...place.Placed) error {
 	c.t.Helper()
 	b := c.parts.build
-	b.Placed = placed
+	b.Placed, _ = cutFewShards(placed)
 	return c.update(node, b)
 }
 
