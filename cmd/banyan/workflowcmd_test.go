@@ -13,6 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/internal/workflowops/backend"
@@ -63,6 +65,7 @@ func TestWorkflowCommands(t *testing.T) {
 	d, err := db.Start(ctx, k.nodes[a], db.Options{Expect: []banyan.Atom{a}})
 	check(err)
 	defer d.Close()
+	nodelocal.Set(k.nodes[a], &placehook.FewShards{})
 	p, err := place.Start(ctx, k.c[a], d, order)
 	check(err)
 	defer p.Close()

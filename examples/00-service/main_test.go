@@ -40,5 +40,5 @@ func TestEachTicketIsSoldOnce(t *testing.T) {
 		if code, body := buy(node, 101); code != http.StatusConflict {
 			t.Errorf("order 101: %d %s", code, body)
 		}
-	}, shows, service.HTTP(routes))
+	}, shows, service.HTTP(routes), servicetest.FewShards())
 }

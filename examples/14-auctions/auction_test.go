@@ -46,7 +46,7 @@ func TestAuctionSurvivesItsNode(t *testing.T) {
 		if s, err := banyan.Call(c.On(other), vase, Look{}); err != nil || !s.Closed || s.Bidder != "ann" || s.Bids != 1 {
 			t.Errorf("%+v, %v", s, err)
 		}
-	}, auctions)
+	}, auctions, servicetest.FewShards())
 }
 
 // Who watches sees each bid, at whatever node it was made, and the end.
@@ -84,5 +84,5 @@ func TestWatch(t *testing.T) {
 				t.Fatalf("want %s as number %d of 4:\n%s", want, i+1, strings.Join(seen, "\n"))
 			}
 		}
-	}, auctions)
+	}, auctions, servicetest.FewShards())
 }

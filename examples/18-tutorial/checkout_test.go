@@ -44,5 +44,5 @@ func TestCheckoutSurvivesItsNode(t *testing.T) {
 		if len(mailed) == 0 {
 			t.Error("no receipt was sent")
 		}
-	}, append(parts, fake)...)
+	}, append(parts, fake, servicetest.FewShards())...)
 }

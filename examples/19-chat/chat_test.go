@@ -212,7 +212,7 @@ func TestMessagesAreEditedAndErased(t *testing.T) {
 		cy := join(t, c, "cy")
 		defer cy.leave()
 		cy.sees("hello")
-	}, parts...)
+	}, append(parts, servicetest.FewShards())...)
 }
 
 func TestAnswerStreamsAndCanBeStopped(t *testing.T) {
@@ -229,7 +229,7 @@ func TestAnswerStreamsAndCanBeStopped(t *testing.T) {
 		ann.post("/rooms/lobby/ask", Ask{User: "ann", Text: "why?"}, http.StatusOK)
 		c.Pass(5 * time.Second)
 		ann.sees("a b c d e f", "why?", "You asked: why?")
-	}, parts...)
+	}, append(parts, servicetest.FewShards())...)
 }
 
 func TestNoGapThroughKillAndDeploy(t *testing.T) {
@@ -261,7 +261,7 @@ func TestNoGapThroughKillAndDeploy(t *testing.T) {
 				t.Errorf("%s has never had to connect again", b.user)
 			}
 		}
-	}, parts...)
+	}, append(parts, servicetest.FewShards())...)
 }
 
 // TestPlumbingIsSmall checks the claim of README.md.

@@ -54,7 +54,7 @@ func request(t *testing.T, c *servicetest.Cluster, node int, method, path, want 
 }
 
 func run(t *testing.T, f func(*servicetest.Cluster)) {
-	servicetest.RunService(t, 3, f, chargers, sockets, deliver, service.TCP(serve), service.HTTP(routes))
+	servicetest.RunService(t, 3, f, chargers, sockets, deliver, service.TCP(serve), service.HTTP(routes), servicetest.FewShards())
 }
 
 func TestCommandsFollowTheDevice(t *testing.T) {

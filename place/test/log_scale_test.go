@@ -44,7 +44,7 @@ func TestBackupHasLogsAndUniqueValues(t *testing.T) {
 		appendAll(t, c, logged.Of("gone"), log, 0, 1)
 		must(t, errors.Join(logged.Delete(c.On(0), "gone"), signUp(c.On(0), kind, "ann", "a@x", "a"), signUp(c.On(0), kind, "bob", "b@x", "b")))
 		must(t, c.Service(0).DB.Backup(c.On(0), &backup))
-	}, logged, kind, log.Consume("warehouse", first.add))
+	}, logged, kind, log.Consume("warehouse", first.add), servicetest.FewShards())
 	if *writeLogsSample != "" {
 		must(t, os.WriteFile(*writeLogsSample, backup.Bytes(), 0o644))
 	}

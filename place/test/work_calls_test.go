@@ -51,7 +51,7 @@ func withStoredWork(t *testing.T, run func(context.Context, string) error, test 
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 		c.AddWithRoles("worker")
 		test(c, w)
-	}, funds, w.job, w.onWorker, w.owners, w.flow)
+	}, funds, w.job, w.onWorker, w.owners, w.flow, servicetest.FewShards())
 }
 
 func (w *storedWork) start(t *testing.T, c *servicetest.Cluster) {

@@ -121,7 +121,7 @@ func TestEveryCrashFindsLostCast(t *testing.T) {
 	if inChild() {
 		servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 			_, _ = banyan.Call(c.On(0), wallets.Of("ann"), naiveTransfer{To: "bob", Cents: 30}) // the crash may fail it
-		}, noMoneyLost, wallets)
+		}, noMoneyLost, wallets, servicetest.FewShards())
 		return
 	}
 	out := runChild(t)
@@ -158,7 +158,7 @@ func TestEveryCrashPassesIdempotentRetries(t *testing.T) {
 			err = fmt.Errorf("the wallet holds %d cents, want 130", cents)
 		}
 		return err
-	}, wallets)
+	}, wallets, servicetest.FewShards())
 	// The call has three steps, and a killed node never delivers its reply.
 	if runs != 4 || failures < 3 {
 		t.Errorf("got %d runs and %d failed calls, want 4 and at least 3", runs, failures)

@@ -26,7 +26,7 @@ func init() { banyan.RegisterCall[Vote]("%poll_vote") }
 
 var polls = place.Entities("poll", func(context.Context, *banyan.Self) (*Poll, error) {
 	return &Poll{}, nil
-}, place.Transactional(), place.Shards(8))
+}, place.Transactional())
 
 // testVotesSurviveFailover kills the node of an entity between two calls.
 func testVotesSurviveFailover(t *testing.T) {
@@ -43,7 +43,7 @@ func testVotesSurviveFailover(t *testing.T) {
 		if err != nil || votes != 2 {
 			t.Fatalf("after the failover: got %d votes and error %v, want 2", votes, err)
 		}
-	}, polls)
+	}, polls, servicetest.FewShards())
 }
 
 func Example() {

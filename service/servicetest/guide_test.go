@@ -60,5 +60,5 @@ func TestGiftIsExact(t *testing.T) {
 		}
 		return nil
 	}
-	servicetest.EveryCrash(t, give, check, purses)
+	servicetest.EveryCrash(t, give, check, purses, servicetest.FewShards())
 }

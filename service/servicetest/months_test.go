@@ -181,7 +181,7 @@ func runDiary(t *testing.T, f func(*servicetest.Cluster, *diary)) {
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		d.takeWarnings()
 		f(c, d)
-	}, subscribers, visitors, treasurer, provide, service.With(banyan.WithLogger(slog.New(d))))
+	}, subscribers, visitors, treasurer, provide, service.With(banyan.WithLogger(slog.New(d))), servicetest.FewShards())
 }
 
 func mustPlan(t *testing.T, ctx context.Context, to banyan.Dest[*subscriber], m plan) {

@@ -94,7 +94,7 @@ func TestListAndErase(t *testing.T) {
 		if err := bank.expect(payout{"ann", 50}); err != nil {
 			t.Error(err)
 		}
-	}, append(shop(&fakeMailer{}, time.Minute), bank.provide())...)
+	}, append(shop(&fakeMailer{}, time.Minute), bank.provide(), servicetest.FewShards())...)
 }
 
 // stallEvent keeps an event busy, so that a payment has to wait.
@@ -143,7 +143,7 @@ func TestEraseDuringPurchase(t *testing.T) {
 				if err := bank.expect(tc.payouts...); err != nil {
 					t.Error(err)
 				}
-			}, append(shop(&fakeMailer{}, tc.hold), bank.provide())...)
+			}, append(shop(&fakeMailer{}, tc.hold), bank.provide(), servicetest.FewShards())...)
 		})
 	}
 }
@@ -158,5 +158,5 @@ func TestErasureSurvivesEveryCrash(t *testing.T) {
 		send(c, "DELETE /wallets/ann", "erase")
 	}, func(c *servicetest.Cluster) error {
 		return errors.Join(bank.expect(payout{"ann", 50}), expect(c, "GET /wallets", "", 200, `[]`))
-	}, append(shop(&fakeMailer{}, time.Minute), bank.provide())...)
+	}, append(shop(&fakeMailer{}, time.Minute), bank.provide(), servicetest.FewShards())...)
 }

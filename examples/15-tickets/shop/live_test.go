@@ -52,7 +52,7 @@ func TestLiveMatchesGet(t *testing.T) {
 		if len(got) < 2 || got[0] != before || got[len(got)-1] != after || after != `{"sold":{"7":"ann"},"pending":0}` {
 			t.Errorf("events %q, want from %s to %s", got, before, after)
 		}
-	}, Parts...)
+	}, append(Parts, servicetest.FewShards())...)
 }
 
 func TestViewerCount(t *testing.T) {
@@ -75,5 +75,5 @@ func TestViewerCount(t *testing.T) {
 		if got := counts(); !slices.Equal(got, want) {
 			t.Errorf("events %q, want %q", got, want)
 		}
-	}, Parts...)
+	}, append(Parts, servicetest.FewShards())...)
 }

@@ -167,7 +167,7 @@ func TestInvalidRequests(t *testing.T) {
 			{"GET /wallets/ann", "", 404, "wallet does not exist"},
 			{"GET /events/gala", "", 200, `{"sold":{},"pending":0}`},
 		})
-	}, Parts...)
+	}, append(Parts, servicetest.FewShards())...)
 }
 
 // stall keeps a wallet busy, so that a charge has to wait.
@@ -215,7 +215,7 @@ func TestLatePaymentIsRefunded(t *testing.T) {
 		if attempts, _ := mailer.count(); attempts != 1 {
 			t.Errorf("%d receipts, want 1", attempts)
 		}
-	}, shop(mailer, 4*time.Second)...)
+	}, append(shop(mailer, 4*time.Second), servicetest.FewShards())...)
 }
 
 // sample limits EveryCrash to a few steps, because each takes a second. BANYAN_CRASH_RUNS=100 covers all.
@@ -241,7 +241,7 @@ func TestPurchaseSurvivesEveryCrash(t *testing.T) {
 		return errors.Join(
 			expect(c, "GET /events/gala", "", 200, `{"sold":{"7":"ann"},"pending":0}`),
 			expect(c, "GET /wallets/ann", "", 200, `{"cents":20}`))
-	}, shop(mailer, time.Minute)...)
+	}, append(shop(mailer, time.Minute), servicetest.FewShards())...)
 }
 
 // The hold is so short that its expiry races with the payment. Either may win, but the books must balance.
@@ -262,7 +262,7 @@ func TestExpirySurvivesEveryCrash(t *testing.T) {
 			refunds++
 		}
 		return errors.Join(expect(c, "GET /events/gala", "", 200, sold), expect(c, "GET /wallets/ann", "", 200, cents))
-	}, shop(mailer, time.Nanosecond)...)
+	}, append(shop(mailer, time.Nanosecond), servicetest.FewShards())...)
 	if refunds == 0 && os.Getenv("BANYAN_CRASH") == "" {
 		t.Error("no run had a refund")
 	}

@@ -155,7 +155,7 @@ func TestSignUpAndErase(t *testing.T) {
 			expectHistory(c, "ann"),
 			expect(c, "PUT /accounts/bob", "", signUp("ann", "ann", "pro"), 200, ""),
 			expectAccounts(c, "trial", "bob", "cy"))
-	}, Parts...)
+	}, append(Parts, servicetest.FewShards())...)
 }
 
 func TestImportPagesAndExport(t *testing.T) {
@@ -188,7 +188,7 @@ func TestImportPagesAndExport(t *testing.T) {
 			}
 		}
 		check(t, expectHistory(c, "a00000", want...))
-	}, Parts...)
+	}, append(Parts, servicetest.FewShards())...)
 }
 
 func TestThreeMonths(t *testing.T) {
@@ -262,5 +262,5 @@ func TestBillingSurvivesEveryCrash(t *testing.T) {
 			expectAccounts(c, "active", "ann"),
 			expect(c, "PUT /accounts/cy", "", signUp("cy", "ann", "pro"), 409, "slug"),
 			expect(c, "GET /admin/revenue", "", "", 200, `{"cents":5000,"invoices":1}`))
-	}, provider.parts()...)
+	}, append(provider.parts(), servicetest.FewShards())...)
 }

@@ -96,5 +96,5 @@ func TestOrders(t *testing.T) {
 		send("PUT", strings.Repeat("x", 129)+"?cents=1", http.StatusBadRequest)
 		send("GET", "unknown", http.StatusNotFound)
 		send("DELETE", "approved", http.StatusConflict)
-	}, append(slices.Clone(Parts), fake)...)
+	}, append(slices.Clone(Parts), fake, servicetest.FewShards())...)
 }
