@@ -86,6 +86,16 @@ func TestUndoByIDRunsHoweverTheStepHasEnded(t *testing.T) {
 			expectStatus(t, c, w.Of("pending"), workflow.Canceled, "")
 			p.expectHeld(t, 0)
 		}
+
+		// A crash cuts the first attempt off after it has taken effect. The canceled run makes no other.
+		must(t, flow.Start(c.On(0), "crash", "timeout"))
+		c.Pass(20 * time.Millisecond)
+		p.expectHeld(t, 1)
+		must(t, flow.Of("crash").Cancel(c.On(0)))
+		c.Kill(0)
+		must(t, c.Restart(0))
+		expectResult(t, c.On(0), flow, "crash", 0, workflow.ErrCanceled)
+		p.expectHeld(t, 0)
 	}, wallets, flow, parent)
 }
 

@@ -3,4 +3,133 @@
 package guarantees
 
 // workMutations break the guarantees of logs, jobs and workflows.
-var workMutations = []mutation{}
+var workMutations = []mutation{
+	{
+		guarantee: 10,
+		name:      "unreadable-name-drops-job",
+		caughtBy:  "place/test.TestJobWaitsWhileItsNameIsUnreadable",
+		changes: change("place/job_attempt.go",
+			"case err != nil:\n\t\tr.requeue(",
+			"case err != nil && (current || !BUG):\n\t\tr.requeue("),
+	},
+	{
+		guarantee: 23,
+		name:      "first-step-begins-before-its-commit",
+		caughtBy:  "place/test.TestFirstStepIsUndoneAfterEarlyCrash",
+		changes: change("workflow/attempt.go",
+			"r.group != nil || e.Decisive {",
+			"r.group != nil || e.Decisive && !BUG {"),
+	},
+	{
+		guarantee: 24,
+		name:      "idle-poll-changes-ids",
+		caughtBy:  "place/test.TestIdlePollsKeepIDs",
+		changes:   change("place/job_attempt.go", "if !result.Idle {", "if !result.Idle || BUG {"),
+	},
+	{
+		guarantee: 28,
+		name:      "delay-of-held-key-pauses-consumer",
+		caughtBy:  "place/test.TestEachDelayOfAnEntryHoldsUpOnlyItsKey",
+		changes: change("place/internal/logs/feeder_holds.go",
+			"if setback.Asked {",
+			"if setback.Asked || BUG && setback.After > 0 {"),
+	},
+	{
+		guarantee: 31,
+		name:      "cut-precedes-entries-of-its-turn",
+		caughtBy:  "place/test.TestLogCommitsWithItsTurn",
+		changes: change("place/internal/logs/book.go",
+			"if deletes {",
+			`if deletes && BUG {
+				entries = append([]store.LogEntry{{Key: key}}, entries...)
+			} else if deletes {`),
+	},
+	{
+		guarantee: 32,
+		name:      "slow-follower-drops-rest-of-last-page",
+		caughtBy:  "place/internal/logs.TestSlowFollowerGetsNoDeletedEntry",
+		changes: change("place/internal/logs/follower.go",
+			"last && sent == len(entries) {",
+			"last && (sent == len(entries) || BUG) {"),
+	},
+	{
+		guarantee: 33,
+		name:      "failing-entry-counts-as-processed",
+		caughtBy:  "place/test.TestRetentionWaitsForConsumers",
+		changes: change("place/internal/logs/reading.go",
+			"n.held[key] = h.Progress.After",
+			`n.held[key] = h.Progress.After
+			if BUG {
+				n.held[key] = max(h.Progress.After, h.Entry)
+			}`),
+	},
+	{
+		guarantee: 34,
+		name:      "staged-value-is-not-pending",
+		caughtBy:  "place/test.TestUniqueValueIsTakenBeforeItsCommit",
+		changes: change("place/unique_claim.go",
+			"v.seq == 0 || v.seq > s.a.durable.seq",
+			"v.seq == 0 || v.seq > s.a.durable.seq && !BUG"),
+	},
+	{
+		guarantee: 35,
+		name:      "starts-of-lost-node-are-forgotten",
+		caughtBy:  "place/internal/permit.TestPermitOfLostNodeCountsTowardRate",
+		changes: change("place/internal/permit/permit.go",
+			"book.started(limits, book.Held[name].Starting, now)",
+			`if !BUG {
+				book.started(limits, book.Held[name].Starting, now)
+			}`),
+	},
+	{
+		guarantee: 36,
+		name:      "full-lane-ends-the-refill",
+		caughtBy:  "place/internal/queue.TestRefillSkipsStalledLane",
+		changes: change("place/internal/queue/backlog.go",
+			"q.cursor, q.page = row.Row.NextName(), 0",
+			`q.cursor, q.page = row.Row.NextName(), 0
+			if BUG {
+				q.cursor = q.id.End()
+			}`),
+	},
+	{
+		guarantee: 37,
+		name:      "call-is-never-in-doubt",
+		caughtBy:  "place/test.TestNoWrapperHidesDoubtOfCall",
+		changes: change("workflow/entry.go",
+			"e.Uncertain || maybe ||",
+			"e.Uncertain || maybe && !(BUG && isCall) ||"),
+	},
+	{
+		guarantee: 38,
+		name:      "repeat-keeps-old-expiry",
+		caughtBy:  "place/test.TestRetriesRenewTheirReceipts",
+		changes: change("place/activation_once.go",
+			"l.renew(c, found)",
+			`if !BUG {
+				l.renew(c, found)
+			}`),
+	},
+	{
+		guarantee: 39,
+		name:      "unreadable-state-is-a-failure",
+		caughtBy:  "place/test.TestWorkWaitsForBuildThatReadsTheState",
+		changes: change("place/activation_turn.go",
+			"otherBuildError{err}",
+			"map[bool]error{false: otherBuildError{err}, true: err}[BUG]"),
+	},
+	{
+		guarantee: 40,
+		name:      "step-cut-off-by-crash-is-not-in-doubt",
+		caughtBy:  "workflow.TestUndoByIDRunsHoweverTheStepHasEnded",
+		changes:   change("workflow/journal.go", "e.Uncertain = true", "e.Uncertain = e.Uncertain || !BUG"),
+	},
+	{
+		guarantee: 41,
+		name:      "unreadable-group-has-no-signal",
+		caughtBy:  "place/test.TestTimeoutWaitsWhileAnOutboxIsUnreadable",
+		changes: change("workflow/state_timeout.go",
+			"return func(string) bool { return true }",
+			"return func(string) bool { return !BUG }"),
+	},
+}
