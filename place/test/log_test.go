@@ -151,8 +151,11 @@ func TestLogThroughKillsAndSplits(t *testing.T) {
 				}
 			})
 			work.Go(func() {
+				ctx, cancel := context.WithCancel(ctx)
+				defer cancel()
+				defer time.AfterFunc(3*time.Minute, cancel).Stop() // it would wait forever for a lost entry
 				var got []int
-				for cursor := ""; len(got) < n; {
+				for cursor := ""; len(got) < n && ctx.Err() == nil; {
 					for e, err := range log.Follow(ctx, key, cursor) {
 						if err != nil {
 							t.Error(err)
