@@ -35,7 +35,7 @@ func TestBranchesDoNotWaitForBusySibling(t *testing.T) {
 			return errors.Join(retried, child, slept, signaled, w.steps(r, "signaled"))
 		})
 	})
-	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+	runCluster(t, 3, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(8 * time.Second)
 		w.expect(t, "retried slept")
@@ -66,7 +66,7 @@ func TestFailedBranchEndsWaits(t *testing.T) {
 		})
 		return 0, err
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectResult(t, c.On(0), flow, "a", 0, errBroke)
 		w.expect(t, "a b -bB -aA")
@@ -86,7 +86,7 @@ func TestBranchThatWaitsReleasesItsLock(t *testing.T) {
 			return 1, workflow.Sleep(r, "rest", 15*time.Minute)
 		})
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(3 * time.Minute)
 		expectStatus(t, c, flow.Of("a"), workflow.Waiting, "")
@@ -106,7 +106,7 @@ func TestParallelReturnsOnlyTheCause(t *testing.T) {
 			func(r *workflow.Run) error { slept = workflow.Sleep(r, "rest", 10*time.Second); return slept })
 		return 0, fmt.Errorf("%v, %v", err, errors.Is(slept, workflow.ErrCanceled))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, shielded := range []bool{false, true} {
 			must(t, flow.Start(c.On(0), fmt.Sprint(shielded), shielded))
 			_, err := flow.Wait(c.On(0), fmt.Sprint(shielded))
@@ -132,7 +132,7 @@ func TestSelect(t *testing.T) {
 			}
 		}
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx, run := c.On(0), flow.Of("a")
 		must(t, word.Send(ctx, run, "x"), number.Send(ctx, run, 7), flow.Start(ctx, "a", 0))
 		c.Pass(5 * time.Second)
@@ -167,7 +167,7 @@ func TestContinueKeepsSignals(t *testing.T) {
 		}
 		return 0, workflow.Continue(r, read)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		for i := range signals {
 			must(t, number.Send(ctx, flow.Of("a"), i))

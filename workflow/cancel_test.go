@@ -39,7 +39,7 @@ func doInTurn(t *testing.T, c *servicetest.Cluster, f func(*banyan.Self) error) 
 }
 
 func TestCancelOvertakesStart(t *testing.T) {
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx, node := c.On(0), place.At("n0@sim")
 		doInTurn(t, c, func(self *banyan.Self) error { return sum.Of("posted").Cancel(self) })
 		c.Pass(time.Minute)
@@ -73,7 +73,7 @@ func TestFullMailbox(t *testing.T) {
 		}
 		return signals, nil
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, id := range []string{"read", "canceled"} {
 			doInTurn(t, c, func(self *banyan.Self) (err error) {
 				for i := range signals {
@@ -119,7 +119,7 @@ func TestCancelOfFailingStep(t *testing.T) {
 		_, told := workflow.Step(r.WithoutCancel(), "tell", w.do, "tell", workflow.Undo(w.undo))
 		return "", errors.Join(err, told, workflow.Sleep(r.WithoutCancel(), "linger", 10*time.Second))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for how, effects := range map[string]string{
 			"certainly":    "a tell -tellTELL -aA",
 			"in doubt":     "a ship tell -tellTELL -aA",
@@ -167,7 +167,7 @@ func TestCancelOfParkedRun(t *testing.T) {
 		}
 		return true, problems[problem](r)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for problem := range problems {
 			must(t, number.Send(c.On(0), flow.Of(problem), 1), flow.Start(c.On(0), problem, problem))
 			expectStatus(t, c, flow.Of(problem), workflow.Parked, problem)
@@ -199,7 +199,7 @@ func TestCancelAndRetryOfLargeRun(t *testing.T) {
 		})
 		return 0, errors.Join(err, workflow.Sleep(r, "rest", time.Hour))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Waiting, "")
 		fixed.Store(true)
@@ -220,7 +220,7 @@ func TestNoChildStartsAfterCancel(t *testing.T) {
 		}
 		return workflow.Child(r, "child", sum, 0)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(time.Second)
 		must(t, flow.Of("a").Cancel(c.On(0)))

@@ -34,7 +34,7 @@ func TestRefusalKeepsDoubtUntilSettled(t *testing.T) {
 		}
 		return payment, workflow.Sleep(r, "rest", 10*time.Second)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		park := func(id string) workflow.Ref {
 			must(t, flow.Start(ctx, id, 0))
@@ -95,7 +95,7 @@ func TestCodeAndJournalDisagreeAboutUndo(t *testing.T) {
 		{"changed back", step, call, false, "began with an Undo,", "a"},
 		{"removed", step, none, true, "does not reach it", "a"},
 	}
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, test := range cases {
 			run := none.Of(test.name)
 			must(t, c.Update(0, test.before, wallets), none.Start(c.On(0), run.ID, 0))
@@ -115,7 +115,7 @@ func TestRemovedStepInDoubtParks(t *testing.T) {
 	undo := workflow.Undo(func(context.Context, int, int) error { return nil })
 	before := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return workflow.Step(r, "pay", pending, 0, undo) })
 	after := workflow.Define("flow", func(*workflow.Run, int) (int, error) { return 0, errBroke })
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		run := before.Of("a")
 		must(t, before.Start(c.On(0), "a", 0))
 		expectStatus(t, c, run, workflow.Waiting, "")
@@ -158,7 +158,7 @@ func TestDoubtMattersToOtherUndos(t *testing.T) {
 			return w.steps(r, "charge")
 		})
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, how := range []string{"in a branch", "in a child"} {
 			fixed.Store(false)
 			must(t, flow.Start(c.On(0), how, how))
@@ -186,7 +186,7 @@ func TestRenamedStepInDoubtParks(t *testing.T) {
 		return workflow.Step(r, "pay", pending, "pay", workflow.Undo(w.undo))
 	})
 	after := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) { return "paid", w.steps(r, "pay2") })
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		run := before.Of("a")
 		must(t, before.Start(c.On(0), "a", 0))
 		expectStatus(t, c, run, workflow.Waiting, "")
@@ -206,7 +206,7 @@ func TestRefusedUndoIsReplaced(t *testing.T) {
 		})
 	}
 	before := build(workflow.UndoCall(wallets.Of("empty"), add{-1}))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		run := before.Of("a")
 		must(t, before.Start(c.On(0), "a", 0))
 		expectStatus(t, c, run, workflow.Parked, `"a (undo)" has failed`)
@@ -229,7 +229,7 @@ func TestInterceptorKeepsDoubtOfCall(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
 		return workflow.Call(r, "deposit", wallets.Of("bob"), slowDeposit{}, workflow.Timeout(time.Second))
 	})
-	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+	runService(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Parked, "broke")
 	}, flow, wallets, service.With(banyan.WithInterceptor(intercept)))

@@ -48,7 +48,7 @@ func (a *agency) build(first ...string) []any {
 	hotel := workflow.Define("hotel", func(r *workflow.Run, what string) (string, error) {
 		return workflow.Step(r, "book", a.book, what)
 	})
-	return []any{wallets, hotel, workflow.Define("trip", func(r *workflow.Run, _ int) (price int, _ error) {
+	return []any{servicetest.FewShards(), wallets, hotel, workflow.Define("trip", func(r *workflow.Run, _ int) (price int, _ error) {
 		for _, name := range first {
 			var opts []workflow.StepOption
 			if name == "flight" {
@@ -141,7 +141,7 @@ func TestEveryDeployFindsRenamedStep(t *testing.T) {
 	expectFailure(t, func() {
 		var trip agency
 		build := func(name string) []any {
-			return []any{workflow.Define("trip", func(r *workflow.Run, _ int) (int, error) {
+			return []any{servicetest.FewShards(), workflow.Define("trip", func(r *workflow.Run, _ int) (int, error) {
 				if _, err := workflow.Step(r, name, trip.book, "flight"); err != nil {
 					return 0, err
 				}

@@ -40,7 +40,7 @@ func TestDoubtReachesEveryAncestor(t *testing.T) {
 	order := workflow.Define("order", func(r *workflow.Run, depth int) (int, error) {
 		return workflow.Child(r, "pay", payment, depth, workflow.UndoCall(wallets.Of("ann"), add{1}))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for depth := range 3 {
 			id := strconv.Itoa(depth)
 			must(t, order.Start(c.On(0), id, depth))
@@ -62,7 +62,7 @@ func TestDeleteErasesDescendants(t *testing.T) {
 		}
 		return 0, workflow.Continue(r, rounds-1)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, loop.Start(c.On(0), "a", 3), loop.Start(c.On(0), "other", 1))
 		expectRuns(t, c, 10+4)
 		must(t, loop.Of("a").Delete(c.On(0)))
@@ -77,7 +77,7 @@ func TestDeletedRunLetsItsChildUndo(t *testing.T) {
 	flow := nest(func(r *workflow.Run) error {
 		return errors.Join(w.steps(r, "a"), workflow.Sleep(r.WithoutCancel(), "rest", 8*time.Second), errBroke)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 1))
 		expectRuns(t, c, 2)
 		must(t, flow.Of("a").Abandon(c.On(0)), flow.Of("a").Delete(c.On(0)))

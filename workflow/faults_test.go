@@ -36,7 +36,7 @@ func TestCancelWhileLastStepIsInDoubt(t *testing.T) {
 	})
 	for _, fault := range []string{"timeout", "kill", "drain"} {
 		t.Run(fault, func(t *testing.T) {
-			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			runCluster(t, 1, func(c *servicetest.Cluster) {
 				began[fault] = make(chan struct{})
 				hang.Store(true)
 				must(t, flow.Start(c.On(0), "a", fault))
@@ -68,7 +68,7 @@ func TestCancelWhileCallIsInDoubt(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
 		return workflow.Call(r, "deposit", wallets.Of("bob"), slowDeposit{}, workflow.Timeout(2*time.Second))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(time.Second)
 		must(t, flow.Of("a").Cancel(c.On(0)))
@@ -89,7 +89,7 @@ func TestStepThatDoesNotReturn(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, how string) (string, error) {
 		return workflow.Step(r, "s", step, how, workflow.MaxAttempts(1), workflow.Undo(w.undo))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "panics", "panics"), flow.Start(c.On(0), "exits", "exits"))
 		c.Pass(2 * time.Minute)
 		if exits.Load() > 6 {
@@ -107,7 +107,7 @@ func TestWaitSurvivesRefusedMessage(t *testing.T) {
 		_, _ = workflow.Step(r, "a", w.do, "a", workflow.Undo(func(context.Context, string, string) error { <-release; return nil }))
 		return 0, errBroke
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		release = make(chan struct{})
 		must(t, flow.Start(c.On(0), "a", 0))
 		time.AfterFunc(time.Second/2, func() {
@@ -122,7 +122,7 @@ func TestBranchWithOuterRun(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (struct{}, error) {
 		return struct{}{}, workflow.Parallel(r, func(*workflow.Run) error { return workflow.Sleep(r, "rest", 30*time.Second) })
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Parked, "its own Run")
 		expectResult(t, c.On(0), flow, "a", struct{}{}, nil)
@@ -145,7 +145,7 @@ func TestDeployDuringUndo(t *testing.T) {
 		return 0, errBroke
 	})
 	next := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return 1, w.steps(r, "new", "b", "a") })
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		began = make(chan struct{})
 		must(t, first.Start(c.On(0), "a", 0))
 		<-began

@@ -45,7 +45,7 @@ func parkBesideRetries(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
 		return 0, workflow.Parallel(r, retrying, parking)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		// The run is not parked during an attempt of the other branch. Look before its first retry.
 		c.Pass(30 * time.Millisecond)

@@ -34,7 +34,7 @@ func TestBranchesShareASignal(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, n int) (int, error) {
 		return addInParallel(r, n, func(r *workflow.Run) (int, error) { return workflow.Await(r, number, 0) })
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 5), number.Send(c.On(0), flow.Of("a"), 1), c.Restart(0))
 		for _, v := range []int{10, 100, 1000, 10000} {
 			must(t, number.Send(c.On(0), flow.Of("a"), v))
@@ -53,7 +53,7 @@ func TestCancelTreeOfChildren(t *testing.T) {
 		}
 		return addInParallel(r, 3, func(r *workflow.Run) (int, error) { return workflow.Child(r, "c", tree, depth-1) })
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx, root := c.On(0), tree.Of("root")
 		must(t, tree.Start(ctx, root.ID, 2))
 		expectStatus(t, c, root, workflow.Waiting, "")
@@ -72,7 +72,7 @@ func TestManyChildrenAtOnce(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, n int) (int, error) {
 		return addInParallel(r, n, func(r *workflow.Run) (int, error) { return workflow.Child(r, "c", leaf, 1) })
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 128))
 		expectResult(t, c.On(0), flow, "a", 128, nil)
 	}, flow, leaf)

@@ -28,7 +28,7 @@ func TestLateSignalGoesToTheNextWait(t *testing.T) {
 		}
 		return workflow.Await(r.Scope("again"), number, d)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx, began := c.On(0), time.Now()
 		for range 2 {
 			must(t, flow.Start(ctx, "a", 5*time.Second))
@@ -55,7 +55,7 @@ func TestLoopOverTwoSignals(t *testing.T) {
 		}
 		return all, nil
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 6))
 		for _, i := range []int{1, 3, 0, 2, 4, 5} {
 			must(t, signals[i%2].Send(c.On(0), flow.Of("a"), fmt.Sprint(i)))
@@ -76,7 +76,7 @@ func TestUnencodableResultParks(t *testing.T) {
 			return make(chan int), err
 		}, "once")
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for id, inStep := range map[string]bool{"step": true, "function": false} {
 			must(t, flow.Start(c.On(0), id, inStep))
 			expectStatus(t, c, flow.Of(id), workflow.Parked, "cannot be stored")

@@ -97,7 +97,6 @@ var writeRepairs = flag.String("write-repairs", "", "write a backup like "+repai
 // run, and a settlement whose job has not run.
 func TestStoredRepairsContinue(t *testing.T) {
 	needs.Time(t)
-	workflow.UseReleasedShards(t)
 	var w world
 	lost := func(context.Context, int) (int, error) { return 0, place.Temporary(errBroke) }
 	flow := workflow.Define("repairs", func(r *workflow.Run, how string) (n int, err error) {
@@ -146,7 +145,6 @@ var writeSagas = flag.String("write-sagas", "", "write a backup like "+sagasDir+
 // rehearsal, a wait times out although the cluster has been restored.
 func TestStoredSagasContinue(t *testing.T) {
 	needs.Time(t)
-	workflow.UseReleasedShards(t)
 	var w world
 	refused := func(context.Context, string) (int, error) { return 0, place.Permanent(errBroke) }
 	void := func(ctx context.Context, what, _ string) error { return w.undo(ctx, what, "") }
@@ -181,7 +179,6 @@ func TestStoredSagasContinue(t *testing.T) {
 
 func TestStoredRunsContinue(t *testing.T) {
 	needs.Time(t)
-	workflow.UseReleasedShards(t)
 	if *writeSample != "" {
 		backUpSample(t, *writeSample)
 	}
@@ -208,7 +205,6 @@ func TestStoredRunsContinue(t *testing.T) {
 
 func TestRehearseFindsParkedRun(t *testing.T) {
 	needs.Time(t)
-	workflow.UseReleasedShards(t)
 	expectFailure(t, func() {
 		next := workflow.Define("sample", func(r *workflow.Run, _ string) (int, error) {
 			return 0, workflow.Sleep(r, "bonus", 0)

@@ -96,7 +96,7 @@ func TestLimitsApplyToEachStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			var m meter
 			flow := m.fanOut(test.opts...)
-			servicetest.Run(t, test.nodes, func(c *servicetest.Cluster) {
+			runCluster(t, test.nodes, func(c *servicetest.Cluster) {
 				if name == "on workers" {
 					c.AddWithRoles("worker")
 					c.AddWithRoles("worker")
@@ -119,7 +119,7 @@ func TestRateAppliesToEachStep(t *testing.T) {
 	const perPeriod, period = 5, 4 * time.Second
 	var m meter
 	flow := m.fanOut(place.Rate(perPeriod, period))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", ""))
 		expectResult(t, c.On(0), flow, "a", 4, nil)
 		for i := perPeriod; i < len(m.starts); i++ {
@@ -140,7 +140,7 @@ func TestRateHoldsAfterRunsWereHeldUp(t *testing.T) {
 			<-time.After(time.Until(release))
 			return true, m.sequence(r, 1, 0)
 		}, workflow.Jobs(append(roles, place.Rate(perPeriod, time.Second))...))
-		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		runCluster(t, 1, func(c *servicetest.Cluster) {
 			if roles != nil {
 				c.AddWithRoles("worker")
 			}
@@ -165,7 +165,7 @@ func TestRunsTakeTurnsUnderLimit(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
 		return true, m.sequence(r, 3, 2*time.Second)
 	}, workflow.Jobs(place.Limit(1)))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(time.Second)
 		must(t, flow.Start(c.On(0), "b", 0))
@@ -179,7 +179,7 @@ func TestRunsTakeTurnsUnderLimit(t *testing.T) {
 func TestNoStepBeginsInDrainOrPause(t *testing.T) {
 	var m meter
 	flow := m.fanOut()
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		expect := func(when string, want int) {
 			t.Helper()
 			if begun, _, cut := m.read(); begun != want || cut > 0 {
@@ -215,7 +215,7 @@ func TestFinishedStepClearsDeaths(t *testing.T) {
 			flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
 				return true, m.sequence(r, 100, 4*time.Second)
 			}, workflow.Jobs(opts...))
-			servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+			runCluster(t, 3, func(c *servicetest.Cluster) {
 				victims := []int{0, 1, 2}
 				if worker {
 					victims = []int{c.AddWithRoles("worker")}
@@ -264,7 +264,7 @@ func TestStepThatIgnoresItsTimeout(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
 		return workflow.Step(r, "mail", hang, 0)
 	}, workflow.Jobs(place.JobTimeout(5*time.Second), place.MaxAttempts(3), place.Concurrency(2)))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		answer = make(chan struct{})
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(30 * time.Second)
@@ -287,7 +287,7 @@ func TestFunctionThatHangsIsParked(t *testing.T) {
 		<-never
 		return true, err
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		never = make(chan struct{})
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(11 * time.Minute)
@@ -323,7 +323,7 @@ func TestRunReplacesLostJob(t *testing.T) {
 		})
 	}
 	flow := define()
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		takes.Store(int64(time.Hour))
 		must(t, flow.Start(c.On(0), "a", 0))
 		c.Pass(4 * time.Minute)
@@ -359,7 +359,7 @@ func TestStepWithinStepSharesItsSlot(t *testing.T) {
 		outer := func(context.Context, int) (string, error) { return workflow.Step(r, "inner", w.do, "inner") }
 		return workflow.Step(r, "outer", outer, 0)
 	}, workflow.Jobs(place.Concurrency(1)))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectResult(t, c.On(0), flow, "a", "INNER", nil)
 	}, flow)

@@ -55,7 +55,7 @@ func approvals(w *world) *workflow.Workflow[[]string, int] {
 func TestTimelySignalBeatsTimeout(t *testing.T) {
 	const runs = 12
 	flow := approvals(&world{})
-	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+	runCluster(t, 3, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		for i := range runs + 1 {
 			must(t, flow.Start(ctx, strconv.Itoa(i), nil))
@@ -85,7 +85,7 @@ func TestTimelySignalBeatsTimeout(t *testing.T) {
 func TestTimelySignalBeatsTimeoutAfterOutage(t *testing.T) {
 	const runs = 6
 	flow := approvals(&world{})
-	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+	runCluster(t, 3, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		for i := range runs {
 			must(t, flow.Start(ctx, strconv.Itoa(i), nil))
@@ -111,7 +111,7 @@ func TestTimelySignalBeatsTimeoutAfterOutage(t *testing.T) {
 func TestSignalThatCannotArriveParksItsRun(t *testing.T) {
 	needs.Time(t)
 	flow := approvals(&world{})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", nil))
 		approve{ID: "a", Noise: 7000}.send(t, c)
 		c.Pass(time.Minute)
@@ -128,7 +128,7 @@ func TestRestoreUndoesNothingForALostSignal(t *testing.T) {
 	flow := approvals(&w)
 	starter := place.Jobs("starter", func(ctx context.Context, id string) error { return flow.Start(ctx, id, []string{"b"}) })
 	var backup bytes.Buffer
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		must(t, flow.Start(ctx, "shipped", []string{"a"}), flow.Start(ctx, "forgotten", []string{"a"}), flow.Start(ctx, "free", nil))
 		c.Pass(time.Second)
@@ -140,7 +140,7 @@ func TestRestoreUndoesNothingForALostSignal(t *testing.T) {
 		<-time.After(30 * time.Second) // the clock of each cluster begins at the same time
 		return nil, s.DB.Restore(ctx, &backup)
 	})
-	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+	runService(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		expectResult(t, ctx, flow, "free", 0, workflow.ErrTimeout)
 		expectStatus(t, c, flow.Of("shipped"), workflow.Parked, "may have lost its signal")

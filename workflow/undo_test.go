@@ -72,7 +72,7 @@ func TestUndoByIDRunsHoweverTheStepHasEnded(t *testing.T) {
 	parent := workflow.Define("parent", func(r *workflow.Run, how string) (int, error) {
 		return workflow.Child(r, "child", flow, how, workflow.UndoCall(wallets.Of("ann"), add{-1}))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, w := range []*workflow.Workflow[string, int]{flow, parent} {
 			for _, how := range []string{"success", "plain", "permanent", "timeout", "panic", "oversized"} {
 				must(t, w.Start(c.On(0), how, how))
@@ -111,7 +111,7 @@ func TestCancelKeepsLargeInputsOfPendingSteps(t *testing.T) {
 		}
 		return 0, workflow.Parallel(r, all...)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Waiting, "")
 		p.expectHeld(t, branches)
@@ -131,7 +131,7 @@ func TestDeployReplacesUndoWithUndoByID(t *testing.T) {
 		})
 	}
 	before, after := build(workflow.Undo(w.undo)), build(workflow.UndoByID(p.void))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ids := []string{"success", "plain", "timeout"}
 		for _, id := range ids {
 			must(t, before.Start(c.On(0), id, id))
@@ -162,7 +162,7 @@ func TestCompensationInventsNoValueWithoutDeploy(t *testing.T) {
 			return use(r, "never")
 		}, func(r *workflow.Run) error { return w.steps(r, "a") })
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Waiting, "")
 		must(t, flow.Of("a").Cancel(c.On(0)))
@@ -176,7 +176,7 @@ func TestCanceledRunNeedsRateOnlyForItsUndos(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
 		return 0, w.steps(r, "a", "b")
 	}, workflow.Jobs(place.Rate(1, 20*time.Second)))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, id := range []string{"begun", "queued"} {
 			must(t, flow.Start(c.On(0), id, 0))
 			expectStatus(t, c, flow.Of(id), workflow.Running, "")
@@ -202,7 +202,7 @@ func TestCanceledRunNeedsNoRateAfterACrash(t *testing.T) {
 		}
 		return workflow.Step(r, "hang", hang, 0)
 	}, workflow.Jobs(place.Rate(2, time.Hour)))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
 		expectStatus(t, c, flow.Of("a"), workflow.Running, "")
 		must(t, flow.Of("a").Cancel(c.On(0)))

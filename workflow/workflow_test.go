@@ -144,7 +144,7 @@ func expectStatus(t *testing.T, c *servicetest.Cluster, run workflow.Ref, status
 }
 
 func TestSignalsTimeoutsAndExpiry(t *testing.T) {
-	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+	runCluster(t, 3, func(c *servicetest.Cluster) {
 		ctx, client, a := c.On(0), c.Dial("client@sim"), sum.Of("a")
 		must(t, number.Send(ctx, a, 1, place.Once("k")), number.Send(ctx, a, 1, place.Once("k")), number.Send(client, a, 2))
 		is(t, a.Cancel(ctx), workflow.ErrNotFound)
@@ -212,7 +212,7 @@ func TestCompensation(t *testing.T) {
 		}
 		return workflow.Call(r, "pay", wallets.Of("bob"), add{cents})
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		change := func(cents, want int) {
 			t.Helper()
@@ -266,7 +266,7 @@ func TestRetries(t *testing.T) {
 		result, err := workflow.Step(r, "s", step, how, workflow.MaxAttempts(3), workflow.Timeout(time.Second/10), workflow.Undo(w.undo))
 		return result, errors.Join(err, workflow.Sleep(r, "rest", 0))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		start := func(how string) string {
 			must(t, flow.Start(context.WithValue(ctx, tenantKey{}, "acme"), how, how))
@@ -308,7 +308,7 @@ func TestRetryFor(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, limit int) (int, error) {
 		return workflow.Step(r, "s", step, 0, workflow.RetryFor(period), workflow.MaxAttempts(limit))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		must(t, flow.Start(ctx, "limited", 3))
 		expectResult(t, ctx, flow, "limited", 0, errBroke)
@@ -366,7 +366,7 @@ func TestDeploys(t *testing.T) {
 			return err
 		}), false, `the result of step "a" does not fit`, "a b"},
 	}
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for _, test := range cases {
 			run := first.Of(test.name)
 			must(t, first.Start(c.On(0), run.ID, 0))
@@ -399,7 +399,7 @@ func TestLimits(t *testing.T) {
 			}
 		}
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	runCluster(t, 1, func(c *servicetest.Cluster) {
 		ctx := c.On(0)
 		is(t, flow.Start(ctx, "", 0), place.ErrInvalidEntityKey)
 		for size, problem := range map[int]string{0: `"1000" exceeds the limit`, 200 << 10: "exceeds the limit", 1 << 20: "cannot be stored"} {

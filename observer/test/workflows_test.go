@@ -73,7 +73,7 @@ func TestWorkflowPages(t *testing.T) {
 		if body := s.get(observer.Viewer, "/events", 200, "cancel of a run", "retry of a run"); strings.Contains(body, "annika") {
 			t.Errorf("the events show a viewer an id:\n%s", body)
 		}
-	}, order)
+	}, order, servicetest.FewShards())
 }
 
 func TestWorkflowPageWithoutWorkflows(t *testing.T) {

@@ -227,5 +227,5 @@ func TestErasureFollowsTheManual(t *testing.T) {
 
 		c.Pass(24 * time.Hour)
 		expectGone("a day", "<receipt>")
-	}, subscribers, mail, welcome, history.Consume("sink", sink.load))
+	}, subscribers, mail, welcome, history.Consume("sink", sink.load), servicetest.FewShards())
 }

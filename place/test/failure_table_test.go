@@ -261,5 +261,5 @@ func TestFailureTable(t *testing.T) {
 		for _, fc := range cases {
 			fc.checkRuns(t, map[string]int32{"never": 1, "backoff": 2, "waits": 4, "after its delay": 4})
 		}
-	}, declared...)
+	}, append(declared, servicetest.FewShards())...)
 }

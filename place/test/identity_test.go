@@ -59,7 +59,7 @@ func TestJobsOfJobKeepTheirIDs(t *testing.T) {
 		must(t, parent.Enqueue(c.On(0), 1))
 		c.Pass(5 * time.Second)
 		ran.expectDistinctIDs(t, 3)
-	}, parent, child)
+	}, parent, child, servicetest.FewShards())
 }
 
 func TestNamedJobsOfJobAreIdentifiedByName(t *testing.T) {
@@ -82,7 +82,7 @@ func TestNamedJobsOfJobAreIdentifiedByName(t *testing.T) {
 		if len(ran.all()) != 2 {
 			t.Errorf("got %q: a name has not replaced its earlier job", ran.all())
 		}
-	}, parent, child)
+	}, parent, child, servicetest.FewShards())
 }
 
 // A job that polls adds new work in each round, also if that looks the same.
@@ -104,7 +104,7 @@ func TestRoundsOfJobAddTheirOwnWork(t *testing.T) {
 		c.Pass(20 * time.Second)
 		ran.expectDistinctIDs(t, 3)
 		must(t, hasCents(c, funds.Of("a"), 15))
-	}, poll, child, flow, funds)
+	}, poll, child, flow, funds, servicetest.FewShards())
 }
 
 // The number of polls that find nothing differs between the runs of a job, as after a restore.
@@ -128,7 +128,7 @@ func TestIdlePollsKeepIDs(t *testing.T) {
 		if len(ran.all()) != 2 {
 			t.Errorf("got %q, want the job twice", ran.all())
 		}
-	}, poll, child)
+	}, poll, child, servicetest.FewShards())
 }
 
 // A rerun adds a detached job again only if its argument differs.
@@ -260,7 +260,7 @@ func TestRepeatIsRecognizedOnNextBuild(t *testing.T) {
 		}
 		c.Pass(5 * time.Second)
 		ran.expect(t, "1")
-	}, oldJob, flow)
+	}, oldJob, flow, servicetest.FewShards())
 }
 
 // eachRetried runs a handler as a post and as a reminder of the fund "a".

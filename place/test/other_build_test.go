@@ -67,7 +67,7 @@ func TestWorkWaitsForAnotherBuild(t *testing.T) {
 		if n := waiting(); n != 0 {
 			t.Errorf("%d raise the alarm after the rollout", n)
 		}
-	}, customers, funds, job, flow)
+	}, customers, funds, job, flow, servicetest.FewShards())
 }
 
 func TestWorkWaitsForBuildThatReadsTheState(t *testing.T) {

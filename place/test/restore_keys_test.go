@@ -249,7 +249,7 @@ func TestBuiltInKindsAreProtected(t *testing.T) {
 		must(t, node.Delete(ctx, "banyan_workflow", "nap/short"))
 		must(t, c.Update(0, flow))
 		must(t, nodeOf(c, 0).Delete(c.On(0), "banyan_jobs", "cron/report"))
-	}, cron, flow)
+	}, cron, flow, servicetest.FewShards())
 }
 
 // A build without the log deletes the key, as f29c4384 does.
