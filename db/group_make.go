@@ -261,4 +261,4 @@ type Lost struct {
 
 // OnLost has f called when tables that are stored in RAM have lost rows, as soon as this node knows: all rows of the groups whose replicas have ended, which is all of a table that is not
 // partitioned. The table is there still, and may be written. f must not block. The result ends that.
-func (d *DB) OnLost(f func(Lost)) (remove func()) { return databaseOf(d).losses.add(f) }
+func (db *DB) OnLost(f func(Lost)) (remove func()) { return databaseOf(db).losses.add(f) }

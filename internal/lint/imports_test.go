@@ -68,7 +68,7 @@ var rooms = []room{
 	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
 	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", "internal/failure", "internal/pace", "internal/pressure", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
 	{"registry", []string{"", "place", "service", "internal/failure", "internal/pressure"}, "its keys are entities, and its connections close when a service drains"},
-	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
+	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "place", "service"}, "it runs placed processes in tests"},
 	{"internal/seam", []string{"", "place", "service", "internal/codec", "internal/failure"}, "the contrib modules call it"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"test", nil, "the black-box tests of the root package"},

@@ -39,7 +39,7 @@ func TestRowsInOneProcess(t *testing.T) {
 func TestRowsInCluster(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	testRows(t, func(t *testing.T, test func(*testing.T, backend)) {
+	inCluster := func(t *testing.T, test func(*testing.T, backend)) {
 		synctest.Test(t, func(t *testing.T) {
 			sim, dbs := openCluster(t, 4)
 			b := dbBackend(t, dbs...)
@@ -57,7 +57,9 @@ func TestRowsInCluster(t *testing.T) {
 			}
 			test(t, b)
 		})
-	})
+	}
+	testRows(t, inCluster)
+	t.Run("UnknownOutcome", func(t *testing.T) { inCluster(t, rowsUnknownOutcome) })
 }
 
 // Close completes every commit, and those that it acknowledged are stored.

@@ -41,7 +41,6 @@ func testRows(t *testing.T, with func(*testing.T, func(*testing.T, backend))) {
 		{"ReadYourWrites", rowsReadYourWrites},
 		{"TooLargeFailsAlone", rowsTooLargeFailsAlone},
 		{"Transactions", rowsTransactions},
-		{"UnknownOutcome", rowsUnknownOutcome},
 	} {
 		t.Run(c.name, func(t *testing.T) { with(t, c.test) })
 	}
@@ -286,9 +285,6 @@ func rowsTransactions(t *testing.T, b backend) {
 
 // A commit that failed has taken effect before the next operation or never will, and does so as a whole.
 func rowsUnknownOutcome(t *testing.T, b backend) {
-	if b.cut == nil {
-		t.Skip("the backend has no network")
-	}
 	for i := range 2 * b.nodes {
 		node, token := i/2, uint64(2*i+1)
 		r := b.rows(node, 0, token)
