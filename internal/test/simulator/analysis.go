@@ -60,7 +60,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkRuns, a.checkRates, a.checkCron,
 		a.checkReads, a.checkQueries, a.checkLogs,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
-		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays,
+		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
 	} {
 		check()
 	}

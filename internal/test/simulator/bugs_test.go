@@ -133,7 +133,7 @@ var injectedBugs = map[string]injectedBug{
 		doing(killFault, powerFault, "isolate", "pause"), commitLost, uncommittedCause, staleRead, neverHappened),
 	"log-is-not-synced": bug("db/internal/raftlog/store.go",
 		"durable: pebble.Sync}", "durable: &pebble.WriteOptions{Sync: !BUG}}",
-		doing(powerFault), commitLost, uncommittedCause, neverHappened, stateVanished, nodeDown),
+		func(s *Scenario) bool { return !s.Engine && s.does(powerFault) }, commitLost, uncommittedCause, neverHappened, stateVanished, nodeDown),
 	"queued-casts-do-not-follow": bug("place/activation.go",
 		"a.self.Inherit(left)", "if !BUG { a.self.Inherit(left) }",
 		nil, castLost),
@@ -155,6 +155,14 @@ var injectedBugs = map[string]injectedBug{
 		"loads := s.loadsOf(name); if BUG && s.slow > 0 {\n"+
 			"time.AfterFunc(3*time.Second, func() { _ = s.write(name, token, state) }); return context.DeadlineExceeded }",
 		nil, commitLost),
+
+	// The external engine.
+	"lost-reply-is-not-settled": bug("db/external_commit.go",
+		"case version == 0:", "case version == 0 || BUG:",
+		doing(lostRepliesFault), falseAlarm),
+	"lease-is-trusted-too-long": bug("db/external_lease.go",
+		"h.extend(l.s.db.clock(), asked+l.held)", "h.extend(l.s.db.clock(), asked+l.held+map[bool]time.Duration{true: l.held}[BUG])",
+		doing(serverDownFault, unreachableFault), twoHolders),
 
 	// Logs.
 	"failed-batch-is-skipped": bug("place/internal/logs/feeder_call.go",

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/simnet"
+	"github.com/banyan-go/banyan/internal/test/memengine"
 )
 
 const (
@@ -23,6 +24,7 @@ const (
 	processFault   = "kill-process"
 	diskFault      = "slow-disk"
 	fullDiskFault  = "full-disk"
+	pauseFault     = "pause"
 )
 
 // faults are the actions that nobody has planned. Each applies to a machine, and returns when it is over.
@@ -31,7 +33,7 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"kill-in-drain": (*world).killInDrain,
 	powerFault:      (*world).cutAllPower,
 	processFault:    (*world).killProcess,
-	"pause":         (*world).pause,
+	pauseFault:      (*world).pause,
 	"isolate":       (*world).isolate,
 	"partition":     (*world).partition,
 	"one-way":       (*world).dropOneWay,
@@ -43,6 +45,14 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"slow-store":    (*world).slowStore,
 	allClocksFault:  (*world).stepAllClocks,
 	clockFault:      (*world).shiftClock,
+
+	serverDownFault:    (*world).stopServer,
+	unreachableFault:   (*world).cutOffServer,
+	lostRepliesFault:   (*world).loseReplies,
+	slowServerFault:    (*world).slowServer,
+	refusalFault:       (*world).refuseCommits,
+	failoverFault:      (*world).failOver,
+	lossyFailoverFault: (*world).loseCommits,
 }
 
 // act injects a fault, or runs a command.
@@ -135,6 +145,9 @@ func (w *world) killSort(n *node, number int) {
 func (w *world) pause(m *machine, a *Action) {
 	w.locked(func() { m.pausedUntil = now() + a.For })
 	m.disk.change(func() { m.disk.stalledUntil = firstStep.Add((now() + a.For).std()) })
+	if w.scenario.Engine {
+		defer w.inject(memengine.Fault{Host: nodeName(m.number), Unreachable: true})()
+	}
 	w.isolate(m, a)
 }
 

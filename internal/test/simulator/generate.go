@@ -48,6 +48,7 @@ func Generate(seed uint64) *Scenario {
 	}
 	g.share = pick(g, 0.35, 0.5, 0.7)
 	s := g.scenario
+	s.Engine = seed%7 >= 5 // the modulus differs from those of the other choices by seed
 	s.Nodes = pick(g, 3, 3, 3, 5)
 	s.Alarms = g.oneIn(3)
 	s.First = g.build(false)
@@ -80,6 +81,9 @@ func Generate(seed uint64) *Scenario {
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.
 	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
 		s.Age = pick(g, 3*hour, 26*hour)
+		if s.Engine && !g.oneIn(4) { // the renewals of its leases are not skipped
+			s.Age = 3 * hour
+		}
 	}
 	s.AbsentReads = g.oneIn(3)
 	s.Devices = s.Seed%5 < 2

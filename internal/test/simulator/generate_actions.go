@@ -15,6 +15,7 @@ func (g *generator) addActions() {
 	restores := []string{restoreKeysCommand, restoreClusterCommand}
 	kept := pick(g, 0, 0, 1)
 	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == restores[1-kept] })
+	choices = slices.DeleteFunc(choices, g.scenario.lacks)
 	// These meet the most features.
 	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart", "inspect"})
 	if !g.oneIn(8) {
@@ -22,7 +23,16 @@ func (g *generator) addActions() {
 	}
 	if !g.oneIn(3) {
 		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
-		g.addSome(plan, append(slices.Sorted(maps.Keys(faults)), weighted...), 1+g.random.IntN(5))
+		choices = slices.DeleteFunc(append(slices.Sorted(maps.Keys(faults)), weighted...), func(name string) bool {
+			return g.scenario.lacks(name) || slices.Contains(engineActions, name)
+		})
+		g.addSome(plan, choices, 1+g.random.IntN(5))
+	}
+	if g.scenario.Engine && !g.oneIn(4) {
+		choices = slices.DeleteFunc(append(slices.Clone(engineActions), lostRepliesFault), func(name string) bool {
+			return name == lossyFailoverFault && g.scenario.does(restoreKeysCommand) // it is like a restore of the cluster
+		})
+		g.addSome(plan, choices, 2+g.random.IntN(5))
 	}
 	if g.oneIn(2) {
 		g.addAction(g.span+recovery, &Action{Do: "inspect"})

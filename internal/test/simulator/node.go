@@ -25,8 +25,9 @@ type machine struct {
 	busy chan struct{}
 
 	// These are guarded by the mu of the world.
-	build       *build // for its next start
-	node        *node  // the last incarnation, which may be gone
+	build       *build        // for its next start
+	node        *node         // the last incarnation, which may be gone
+	engine      *engineClient // of the last start; nil without Scenario.Engine
 	removed     bool
 	pausedUntil Duration
 }
@@ -51,6 +52,7 @@ type node struct {
 	machine *machine
 	build   *build
 	service *service.Service
+	engine  *engineClient // nil without Scenario.Engine
 	// shiftTable is nil without Scenario.Shifts. It is set before the node is ready.
 	shiftTable *db.Table[string, int]
 	// ctx is for the calls of its clients. It is canceled when the node is gone.
@@ -109,6 +111,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 	n.ctx, n.cancel = context.WithCancel(s.Node.Context(context.Background()))
 	w.locked(func() {
 		n.build = n.machine.build
+		n.engine = n.machine.engine
 		n.machine.node = n
 	})
 	go n.supervise()
@@ -187,7 +190,7 @@ func (n *node) advance(to nodeState) bool {
 	return was < to
 }
 
-// cutPower takes a node off the network and its disk, in that order, without letting time pass. The caller holds the
+// cutPower takes a node off the network and its store, in that order, without letting time pass. The caller holds the
 // machine, and must call Cluster.Kill if the result is true.
 func (w *world) cutPower(n *node) bool {
 	if !n.advance(nodeGone) {
@@ -196,6 +199,9 @@ func (w *world) cutPower(n *node) bool {
 	w.tracef("node %d is killed", n.number)
 	w.cluster.Sim.Host(nodeName(n.number)).Kill()
 	n.machine.disk.crash()
+	if n.engine != nil {
+		n.engine.Close()
+	}
 	n.cancel()
 	w.locked(func() { w.deaths = append(w.deaths, now()) })
 	return true

@@ -28,6 +28,7 @@ const (
 	editBuiltinCommand    = "edit-built-in"
 	pauseCommand          = "pause-jobs"
 	stopTreeCommand       = "stop-tree"
+	replaceDiskCommand    = "replace-disk"
 
 	commandTimeout = 30 * second
 )
@@ -46,7 +47,7 @@ var commands = map[string]func(o operator, a *Action) error{
 	deployCommand:         operator.deploy,
 	"add-node":            operator.addNode,
 	"remove-node":         operator.removeNode,
-	"replace-disk":        operator.replaceDisk,
+	replaceDiskCommand:    operator.replaceDisk,
 	"drain":               operator.drain,
 	"move":                operator.move,
 	"reshard":             operator.reshard,
@@ -170,6 +171,9 @@ func (o operator) removeNode(*Action) error {
 		defer last.unlock()
 		o.stop(last)
 		o.locked(func() { last.removed = true })
+		if o.scenario.Engine { // the node has no data
+			return nil
+		}
 		return o.retrying(func(o operator) error {
 			return db.At(nodeAtom(o.node.number)).Remove(o.ctx, nodeAtom(last.number))
 		})

@@ -94,7 +94,7 @@ type clusterRestore struct {
 	done   bool          // guarded by turn
 }
 
-// restoreCluster loses all disks, and starts the nodes from a backup. With an odd N, all work is paused for a while.
+// restoreCluster loses all data, and starts the nodes from a backup. With an odd N, all work is paused for a while.
 func (o operator) restoreCluster(a *Action) error {
 	return o.restoreLater(a, true, func(backup []byte, _ *restore) error {
 		defer o.during(&o.faults, a.Do)()
@@ -118,6 +118,9 @@ func (o operator) restoreCluster(a *Action) error {
 		o.mu.Unlock()
 		for _, m := range members {
 			m.disk.replace()
+		}
+		if o.scenario.Engine {
+			o.server.Replace()
 		}
 		together(members, o.start)
 		if paused {

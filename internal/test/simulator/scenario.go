@@ -21,6 +21,8 @@ type Scenario struct {
 	// Seed decides latencies, and what a crash leaves on a disk.
 	Seed  uint64 `json:"seed"`
 	Nodes int    `json:"nodes"`
+	// Engine stores everything in package memengine, as a service on PostgreSQL does, and not in the built-in database.
+	Engine bool `json:"engine,omitempty"`
 	// Alarms runs the monitor of a service on each node, which costs CPU time.
 	Alarms bool `json:"alarms,omitempty"`
 	// AbsentReads adds an observer that reads keys around their first write.

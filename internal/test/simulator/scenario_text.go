@@ -13,6 +13,9 @@ import (
 func (s *Scenario) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes%s\n", s.Nodes, s.First.describe())
+	if s.Engine {
+		b.WriteString("the store is an external engine\n")
+	}
 	if s.Carries {
 		b.WriteString("messages carry a context value\n")
 	}

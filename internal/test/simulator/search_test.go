@@ -28,6 +28,7 @@ var (
 	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps, or for the name of a known one")
 	outputDir    = flag.String("out", os.TempDir(), "the directory for the scenarios that fail")
 	onlyActions  = flag.String("doing", "", "TestSearch skips the seeds that have none of these actions or verbs, separated by commas")
+	onlyEngine   = flag.Bool("engine", false, "TestSearch skips the seeds that use the built-in database")
 	workers      = flag.Int("workers", runtime.GOMAXPROCS(0), "the number of scenarios that run at a time")
 )
 
@@ -122,6 +123,9 @@ func (s *search) try(seed uint64) {
 	scenario := Generate(seed)
 	has := func(name string) bool {
 		return scenario.does(name) || having(1, func(_ *plan, op *Op) bool { return op.Do == Verb(name) })(scenario)
+	}
+	if *onlyEngine && !scenario.Engine {
+		return
 	}
 	if *onlyActions != "" && !slices.ContainsFunc(strings.Split(*onlyActions, ","), has) {
 		return

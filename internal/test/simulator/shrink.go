@@ -22,6 +22,7 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		k.try(func(s *Scenario) { s.Shifts = false })
 		k.try(func(s *Scenario) { s.Carries = false })
 		k.apply(stepRemovals)
+		k.try(func(s *Scenario) { s.Engine = slices.ContainsFunc(engineActions, s.does) })
 		k.try(func(s *Scenario) { s.Limits.Lane = 0 })
 		k.try(func(s *Scenario) { s.Limits.Memory = 0 })
 		k.try(func(s *Scenario) { s.Limits.PerSender = 0 })

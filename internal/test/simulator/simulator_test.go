@@ -16,7 +16,10 @@ import (
 // fixedSeeds is the number of seeds, from 1, that TestSeeds runs.
 const fixedSeeds = 4
 
-// TestSeeds checks all oracles on the first seeds.
+// engineSeeds together have every fault of the engine, and both kinds of restore.
+var engineSeeds = []uint64{61, 68, 257}
+
+// TestSeeds checks all oracles on the first seeds, which use the built-in database.
 func TestSeeds(t *testing.T) {
 	for seed := uint64(1); seed <= fixedSeeds; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -24,14 +27,49 @@ func TestSeeds(t *testing.T) {
 				needs.Time(t)
 			}
 			t.Parallel()
-			report := mustRun(t, self, Generate(seed))
-			if fresh, _ := unexplained(report.Violations); len(fresh) > 0 {
-				t.Errorf("shrink it with -run TestShrink -seed %d:\n%s%.4000s", seed, describe(fresh), report.Output)
-			}
-			if report.Executions == 0 {
-				t.Error("no program has run")
-			}
+			checkSeed(t, seed)
 		})
+	}
+}
+
+// TestEngineSeeds checks all oracles on the path of a service on PostgreSQL.
+func TestEngineSeeds(t *testing.T) {
+	needs.Time(t)
+	for _, seed := range engineSeeds {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			checkSeed(t, seed)
+		})
+	}
+}
+
+func checkSeed(t *testing.T, seed uint64) {
+	report := mustRun(t, self, Generate(seed))
+	if fresh, _ := unexplained(report.Violations); len(fresh) > 0 {
+		t.Errorf("shrink it with -run TestShrink -seed %d:\n%s%.4000s", seed, describe(fresh), report.Output)
+	}
+	if report.Executions == 0 {
+		t.Error("no program has run")
+	}
+}
+
+// TestFixedSeedsCoverBothStores notices a change to the generator after which engineSeeds must be chosen again.
+func TestFixedSeedsCoverBothStores(t *testing.T) {
+	for seed := uint64(1); seed <= fixedSeeds; seed++ {
+		if Generate(seed).Engine {
+			t.Errorf("seed %d of TestSeeds does not use the built-in database", seed)
+		}
+	}
+	missing := append(slices.Clone(engineActions), restoreKeysCommand, restoreClusterCommand)
+	for _, seed := range engineSeeds {
+		s := Generate(seed)
+		if !s.Engine {
+			t.Errorf("seed %d of engineSeeds does not use the engine", seed)
+		}
+		missing = slices.DeleteFunc(missing, s.does)
+	}
+	if len(missing) > 0 {
+		t.Errorf("engineSeeds lack %q: find seeds with -run TestSearch -engine -doing ACTION", missing)
 	}
 }
 
@@ -113,8 +151,14 @@ func TestEverythingIsGenerated(t *testing.T) {
 	addWords(missing, allFlags...)
 	addWords(missing, allOutcomes...)
 	addWords(missing, slices.Collect(maps.Keys(options))...)
-	addWords(missing, slices.Collect(maps.Keys(faults))...)
-	addWords(missing, slices.Collect(maps.Keys(commands))...)
+	onStore := func(s *Scenario, action string) string { return fmt.Sprintf("%s (engine: %v)", action, s.Engine) }
+	for _, action := range slices.Concat(slices.Collect(maps.Keys(faults)), slices.Collect(maps.Keys(commands))) {
+		for _, s := range []*Scenario{{}, {Engine: true}} {
+			if !s.lacks(action) {
+				missing[onStore(s, action)] = true
+			}
+		}
+	}
 	for seed := range uint64(400) {
 		s := Generate(seed)
 		if err := s.validate(); err != nil {
@@ -125,7 +169,7 @@ func TestEverythingIsGenerated(t *testing.T) {
 			delete(missing, setting.Option)
 		}
 		for a := range s.actions() {
-			delete(missing, a.Do)
+			delete(missing, onStore(s, a.Do))
 		}
 		for op := range s.ops() {
 			delete(missing, string(op.Do))
@@ -161,6 +205,7 @@ func TestMistakesInScenariosAreRefused(t *testing.T) {
 	for right, wrong := range map[string]string{
 		`"nodes":3`: `"nodes":0`, `"on":"mail"`: `"on":"mial"`, "Limit": "Limits", `"call"`: `"remind"`, "account/k0": "account",
 		`"id":2`: `"id":1`, `"to":"mail"`: `"to":"sms"`, "named": "nmed", "temporary": "temporry", "move": "mov", "hub": "hug",
+		`"do":"move"`: `"do":"failover"`,
 	} {
 		if must(parseScenario([]byte(strings.Replace(valid, right, wrong, 1)))).validate() == nil {
 			t.Errorf("%s is accepted", wrong)

@@ -38,6 +38,7 @@ func (s *Scenario) validate() error {
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))
 	}
 	actions := slices.Concat(slices.Sorted(maps.Keys(faults)), slices.Sorted(maps.Keys(commands)))
+	actions = slices.DeleteFunc(actions, s.lacks)
 	ids := map[int]bool{}
 	for _, step := range s.Steps {
 		var err error

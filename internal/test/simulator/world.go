@@ -16,8 +16,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/test/memengine"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -51,8 +51,9 @@ type world struct {
 	cluster  *servicetest.Cluster
 	clocks   *wallclock.Offsets
 	store    *outsideStore
-	trace    io.Writer   // or nil
-	shifting atomic.Bool // some clocks are wrong
+	server   *memengine.Server // nil without Scenario.Engine
+	trace    io.Writer         // or nil
+	shifting atomic.Bool       // some clocks are wrong
 	// rollout holds a value while the operator takes nodes down.
 	rollout chan struct{}
 	// hangs is done when the executions that hang are to return.
@@ -103,6 +104,9 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 		holders:    map[string][]holder{},
 		slowStarts: map[string]Duration{},
 	}
+	if s.Engine {
+		w.server = memengine.NewServer(s.Seed)
+	}
 	w.following, w.endFollowing = context.WithCancel(context.Background())
 	defer w.endFollowing()
 	w.store.lateSave = func(name string) {
@@ -143,10 +147,14 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 }
 
 func (w *world) startDB(ctx context.Context, number int, node *banyan.Node, o db.Options) (*db.DB, error) {
-	if w.scenario.Seed%4 == 0 && number != 1 { // as in a rolling change
+	otherLease := w.scenario.Seed%4 == 0 && number != 1 // as in a rolling change
+	if w.scenario.Engine {
+		return w.startOnEngine(ctx, w.machine(number), node, otherLease)
+	}
+	if otherLease {
 		o.Lease = 2 * time.Second
 	}
-	return friend.Of[db.DB]().StartOn(ctx, node, w.machine(number).disk.mount(), o)
+	return dbInternals.StartOn(ctx, node, w.machine(number).disk.mount(), o)
 }
 
 // run takes the steps, applies the remedies, and asks the oracles.
