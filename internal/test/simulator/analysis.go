@@ -164,7 +164,7 @@ func (a *analysis) checkOnce() {
 		}
 		for i := 1; i < len(turns); i++ {
 			if !a.restoreRepeats(turns[i-1], turns[i]) {
-				a.report(tookEffectTwice, a.factsOf(t), "%v, and %v", turns[i-1], turns[i])
+				a.report(tookEffectTwice, append(a.factsOf(t), a.lossFacts(turns[i-1])...), "%v, and %v", turns[i-1], turns[i])
 			}
 		}
 		a.checkCause(t)

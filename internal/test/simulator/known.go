@@ -16,7 +16,13 @@ type Known struct {
 }
 
 // KnownFailures lists the known bugs. To fix one, remove its entry, and move its scenario to testdata/fixed.
-var KnownFailures = []Known{}
+var KnownFailures = []Known{{
+	Name: "lost-turn-delivers-its-post",
+	Cause: "Until a node detects that a failover has lost its commits, it delivers their posts. A receiver on a node " +
+		"that has lost nothing commits them on the new primary. If the lost turn happens again, so does its post.",
+	Symptoms: []Symptom{tookEffectTwice},
+	Facts:    []string{postOfLostTurn},
+}}
 
 func (v Violation) known() bool {
 	_, known := Explain(v)
