@@ -129,7 +129,7 @@ func (k *entityKind) ShardOf(key string) int {
 		return l.tree.shardOf(key).part.Number
 	}
 	for _, v := range placers.Range { // in a test, other nodes may still run
-		if l := v.(*Placer).kinds[k]; l != nil {
+		if l := v.(*Placer).kinds[k]; l != nil && !l.p.closing.Load() {
 			return l.tree.shardOf(key).part.Number
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"go/token"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,8 +44,17 @@ func TestGuaranteesRunBeforeAMerge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(script), "./internal/test/guarantees -run NamedTestsPass -named") {
-		t.Error(".ci/run does not run the named tests.\n\tFix: restore its part \"guarantees\".")
+	for _, line := range []string{
+		`choose ".*\bguarantees\b.*"`,
+		`guarantees\(\) { go test ./internal/test/guarantees -run NamedTestsPass -named `,
+		`if runs guarantees; then\n  step ".*" guarantees$`,
+	} {
+		if !regexp.MustCompile("(?m)^" + line).Match(script) {
+			t.Errorf(".ci/run has no line that matches %s.\n\tFix: restore its part \"guarantees\".", line)
+		}
+	}
+	if readTestFunctions(t, filepath.Join(root, "internal", "test", "guarantees"))["TestNamedTestsPass"] == nil {
+		t.Error(".ci/run selects TestNamedTestsPass, which does not exist.\n\tFix: restore its name.")
 	}
 }
 

@@ -23,7 +23,8 @@ var fewShards = place.Bundle()
 // build that changes place.Shards is still refused. A kind that is restored from a production backup keeps the shards
 // of that backup. A backup that is taken with FewShards has the reduced numbers, so Rehearse rejects it.
 //
-// Omit FewShards if the test depends on the number of shards, or has more than eight nodes.
+// Omit FewShards if the test depends on the number of shards, as one that calls Kind.ShardOf may, or has more than
+// eight nodes.
 func FewShards() place.Placed { return fewShards }
 
 // cutFewShards returns placed without FewShards, and reports whether it was there.

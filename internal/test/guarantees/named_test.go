@@ -47,10 +47,14 @@ func TestNamedTestsPass(t *testing.T) {
 // event is a line in the output of go test -json.
 type event struct{ Action, Test, Output string }
 
-// checkResults returns an error unless each of the tests has passed, and no subtest was skipped.
+// missedCrashPoint is why servicetest.EveryCrash skips a subtest when a run has fewer steps than the first one.
+const missedCrashPoint = "servicetest: the scenario did not reach this step again"
+
+// checkResults returns an error unless each of the tests has passed, and no subtest was skipped. It accepts a missed
+// crash point if an earlier one has passed.
 func checkResults(events []byte, names []string) error {
 	var problems []error
-	passed := map[string]bool{}
+	passed, hasPassedSubtest := map[string]bool{}, map[string]bool{}
 	output := map[string][]byte{} // by test; the output of the build and of the package is under ""
 	for decoder := json.NewDecoder(bytes.NewReader(events)); ; {
 		var e event
@@ -65,9 +69,13 @@ func checkResults(events []byte, names []string) error {
 		switch e.Action {
 		case "pass":
 			passed[e.Test] = true
+			hasPassedSubtest[rootOf(e.Test)] = true
 			delete(output, e.Test)
 		case "skip":
-			problems = append(problems, fmt.Errorf("%s was skipped", e.Test))
+			missed := bytes.Contains(output[e.Test], []byte(missedCrashPoint))
+			if !missed || !hasPassedSubtest[rootOf(e.Test)] {
+				problems = append(problems, fmt.Errorf("%s was skipped", e.Test))
+			}
 		}
 	}
 	for _, name := range names {
@@ -84,6 +92,12 @@ func checkResults(events []byte, names []string) error {
 	return errors.Join(problems...)
 }
 
+// rootOf returns the test function to which a subtest belongs.
+func rootOf(test string) string {
+	name, _, _ := strings.Cut(test, "/")
+	return name
+}
+
 // abridge keeps both ends of a long output. A panic is at its beginning, and a failed assertion at its end.
 func abridge(output []byte) string {
 	const keep = 4000
@@ -95,7 +109,11 @@ func abridge(output []byte) string {
 
 func TestOnlyAPassCounts(t *testing.T) {
 	const pass = `{"Action":"pass","Test":"TestA"}`
+	const missed = `{"Action":"output","Test":"TestA/y","Output":"` + missedCrashPoint + `"}` +
+		`{"Action":"skip","Test":"TestA/y"}`
 	for events, want := range map[string]string{
+		`{"Action":"pass","Test":"TestA/x"}` + missed + pass: "<nil>",
+		missed + pass:                      "TestA/y was skipped",
 		pass:                               "<nil>",
 		`{"Action":"pass"}`:                "TestA has not passed",
 		`{"Action":"skip","Test":"TestA"}`: "TestA was skipped",

@@ -23,7 +23,8 @@ func Time(t testing.TB) {
 	}
 }
 
-// Nightly marks a test that is too slow for .ci/run. It runs when -run selects it or BANYAN_TESTS is all.
+// Nightly marks a soak or a drill. It runs when BANYAN_TESTS is all, or when -run selects it, as .ci/run does if a
+// guarantee names it.
 func Nightly(t testing.TB) {
 	t.Helper()
 	if !All() && flag.Lookup("test.run").Value.String() == "" {

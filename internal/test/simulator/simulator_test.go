@@ -92,7 +92,11 @@ func storedScenarios(t *testing.T, dir string) map[string]*Scenario {
 // TestFixed runs the scenarios of bugs that have been fixed. No violation may remain, not even a known one.
 func TestFixed(t *testing.T) {
 	needs.Nightly(t)
-	for name, s := range storedScenarios(t, "fixed") {
+	scenarios := storedScenarios(t, "fixed")
+	if len(scenarios) == 0 {
+		t.Fatal("testdata/fixed has no scenario")
+	}
+	for name, s := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if report := mustRun(t, self, s); len(report.Violations) > 0 {
