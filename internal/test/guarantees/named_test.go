@@ -50,12 +50,13 @@ type event struct{ Action, Test, Output string }
 // missedCrashPoint is why servicetest.EveryCrash skips a subtest when a run has fewer steps than the first one.
 const missedCrashPoint = "servicetest: the scenario did not reach this step again"
 
-// checkResults returns an error unless each of the tests has passed, and no subtest was skipped. It accepts a missed
-// crash point if an earlier one has passed.
+// checkResults returns an error unless each of the tests has passed, and no subtest was skipped. It accepts missed
+// crash points if they are at most a quarter of the subtests.
 func checkResults(events []byte, names []string) error {
 	var problems []error
-	passed, hasPassedSubtest := map[string]bool{}, map[string]bool{}
-	output := map[string][]byte{} // by test; the output of the build and of the package is under ""
+	passed := map[string]bool{}
+	passes, misses := map[string]int{}, map[string]int{} // of subtests, by test function
+	output := map[string][]byte{}                        // by test; the output of the build and of the package is under ""
 	for decoder := json.NewDecoder(bytes.NewReader(events)); ; {
 		var e event
 		err := decoder.Decode(&e)
@@ -66,16 +67,25 @@ func checkResults(events []byte, names []string) error {
 			return fmt.Errorf("read the output of go test: %w", err)
 		}
 		output[e.Test] = append(output[e.Test], e.Output...)
+		function, _, isSubtest := strings.Cut(e.Test, "/") // the name of a crash point may have slashes too
 		switch e.Action {
 		case "pass":
 			passed[e.Test] = true
-			hasPassedSubtest[rootOf(e.Test)] = true
+			if isSubtest {
+				passes[function]++
+			}
 			delete(output, e.Test)
 		case "skip":
-			missed := bytes.Contains(output[e.Test], []byte(missedCrashPoint))
-			if !missed || !hasPassedSubtest[rootOf(e.Test)] {
+			if bytes.Contains(output[e.Test], []byte(missedCrashPoint)) {
+				misses[function]++
+			} else {
 				problems = append(problems, fmt.Errorf("%s was skipped", e.Test))
 			}
+		}
+	}
+	for name, n := range misses {
+		if 3*n > passes[name] {
+			problems = append(problems, fmt.Errorf("%s has missed %d of %d crash points", name, n, n+passes[name]))
 		}
 	}
 	for _, name := range names {
@@ -92,12 +102,6 @@ func checkResults(events []byte, names []string) error {
 	return errors.Join(problems...)
 }
 
-// rootOf returns the test function to which a subtest belongs.
-func rootOf(test string) string {
-	name, _, _ := strings.Cut(test, "/")
-	return name
-}
-
 // abridge keeps both ends of a long output. A panic is at its beginning, and a failed assertion at its end.
 func abridge(output []byte) string {
 	const keep = 4000
@@ -109,15 +113,16 @@ func abridge(output []byte) string {
 
 func TestOnlyAPassCounts(t *testing.T) {
 	const pass = `{"Action":"pass","Test":"TestA"}`
+	const point = `{"Action":"pass","Test":"TestA/x"}`
 	const missed = `{"Action":"output","Test":"TestA/y","Output":"` + missedCrashPoint + `"}` +
 		`{"Action":"skip","Test":"TestA/y"}`
 	for events, want := range map[string]string{
-		`{"Action":"pass","Test":"TestA/x"}` + missed + pass: "<nil>",
-		missed + pass:                      "TestA/y was skipped",
-		pass:                               "<nil>",
-		`{"Action":"pass"}`:                "TestA has not passed",
-		`{"Action":"skip","Test":"TestA"}`: "TestA was skipped",
-		`{"Action":"skip","Test":"TestA/x"}` + pass:                                           "TestA/x was skipped",
+		point + point + point + missed + pass:       "<nil>",
+		point + missed + pass:                       "TestA has missed 1 of 2",
+		pass:                                        "<nil>",
+		`{"Action":"pass"}`:                         "TestA has not passed",
+		`{"Action":"skip","Test":"TestA"}`:          "TestA was skipped",
+		`{"Action":"skip","Test":"TestA/x"}` + pass: "TestA/x was skipped",
 		`{"Action":"output","Test":"TestA","Output":"got 2"}{"Action":"fail","Test":"TestA"}`: "got 2",
 		`{"Action":"build-output","Output":"undefined: x"}`:                                   "undefined: x",
 		"no JSON": "read the output",
