@@ -11,7 +11,7 @@ import (
 // fewShards declares nothing, so it is harmless among the arguments of service.Main.
 var fewShards = place.Bundle()
 
-// FewShards makes a cluster start with less than half the CPU time, by running each kind of entities with about eight
+// FewShards makes a cluster start with about half the CPU time, by running each kind of entities with about eight
 // shards. That includes workflows and registries. Pass it with the declarations, but not inside a place.Bundle:
 //
 //	servicetest.Run(t, 3, test, carts, servicetest.FewShards())
