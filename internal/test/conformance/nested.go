@@ -31,6 +31,12 @@ func testNestedUpdates(t *testing.T, c *Cluster) {
 			t.Errorf("%s: got %v, want %v", what, got, want)
 		}
 	}
+	// An attempt may read a replica that does not have the new table yet. It is then repeated, but expect would fail.
+	Check(t, d.Update(ctx, func(tx *db.Tx) error {
+		_, ofAnn := accounts.Get(tx, "ann")
+		_, ofBob := accounts.Get(tx, "bob")
+		return errors.Join(ofAnn, ofBob)
+	}))
 	attempts := 0
 	Check(t, d.Update(ctx, func(tx *db.Tx) error {
 		expect("a nested read", d.View(tx.Context(), func(inner *db.Tx) error {
