@@ -102,7 +102,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $value }} posts, jobs or reminders keep failing"
+          summary: "{{ $value }} posts, jobs, reminders or undos keep failing"
           description: "They are retried until they become dead letters. Check \"banyan job pending\" and \"banyan logs\"."
       - alert: BanyanJobWaiting
         # A backlog is normal. Lower the threshold for the types that are urgent.

@@ -20,7 +20,7 @@ const (
 var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMove"}
 
 var (
-	jobOnlyOptions = []string{"JobTimeout", "Concurrency", "Grace", "Limit", "LimitBy", "Rate", "OnFailure", "Interruptible"}
+	jobOnlyOptions = []string{"JobTimeout", "Concurrency", "Grace", "Limit", "LimitBy", "Rate", "OnFailure", "Interruptible", "Deadline"}
 	retryOptions   = []string{"MaxAttempts", "RetryFor"}
 )
 
@@ -91,7 +91,8 @@ func (d *declaration) pointless(option, sort string) string {
 		return "it needs a Count of 2 or more"
 	case option == "Idle" && d.idle <= 0, option == "ExpireAfter" && d.expire <= 0, option == "StartTimeout" && d.startTimeout < 0:
 		return "its duration is not positive"
-	case option == "JobTimeout" && d.job.timeout <= 0, option == "Grace" && d.job.grace <= 0, option == "RetryFor" && d.retryFor <= 0:
+	case option == "JobTimeout" && d.job.timeout <= 0, option == "Grace" && d.job.grace <= 0, option == "RetryFor" && d.retryFor <= 0,
+		option == "Deadline" && d.job.deadline <= 0:
 		return "its duration is not positive"
 	case option == "Concurrency" && d.job.concurrency <= 0, option == "MaxAttempts" && d.attempts <= 0,
 		option == "Limit" && d.job.limits.Total == 0, option == "Rate" && d.job.limits.Starts == 0:

@@ -30,6 +30,11 @@ var rejections = []error{ErrOverloaded, ErrNowhere, ErrNotStarted, banyan.ErrMai
 	banyan.ErrLinkFull, banyan.ErrTooManyProcesses, banyan.ErrNoProcess, banyan.ErrNodeStopped, banyan.ErrShutdown,
 	banyan.ErrNotUnderstood}
 
+// doubtfulError is the last error of work of which some attempt may have taken effect.
+type doubtfulError struct{ error }
+
+func (e doubtfulError) Unwrap() error { return e.error }
+
 // doubtOf returns the doubt of an error, and failure.Report.Maybe. passedOn says that a callee has returned err.
 func doubtOf(err error, passedOn bool) (doubt failure.Doubt, maybe bool) {
 	if err == nil || !passedOn && isUndeliveredCall(err) {
@@ -82,12 +87,12 @@ func ownDoubt(err error, wrapped []error, passedOn bool) failure.Doubt {
 		return err == target || ok && matcher.Is(target)
 	}
 	switch e := err.(type) {
-	case *banyan.NestedError, *failure.Declared:
+	case *banyan.NestedError, *failure.Declared, expiredError:
 		return failure.NoDoubt
-	case *banyan.PanicError, *banyan.ProcessError:
+	case *banyan.PanicError, *banyan.ProcessError, doubtfulError:
 		return failure.AlwaysDoubt
 	case *directedError:
-		if e.after > 0 {
+		if e.after > 0 && !e.notNow {
 			return failure.DoubtIfPassed
 		}
 	}

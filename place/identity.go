@@ -315,6 +315,7 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 	item.Instance = newInstance()
 	if tx != nil {
 		item.ID = added.nextIn(tx, sort)
+		noteTransaction(ctx, tx)
 	} else {
 		item.ID = added.next(sort)
 	}

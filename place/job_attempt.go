@@ -3,7 +3,7 @@
 package place
 
 import (
-	"context"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,7 +13,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/calltrail"
-	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -55,18 +54,11 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 		r.follow(p, run)
 		return
 	}
-	current, err := c.IsCurrent(p.Parcel)
-	if current {
-		err = c.ReadBody(p.Parcel)
-	}
 	run.ID, run.Node = fmt.Sprintf("%016x", rand.Uint64()), c.p.node.Name()
-	c.p.step("before job", p.From)
 	switch {
-	case c.Context().Err() != nil || !c.t.valid(): // the job is left to the next holder
-	case err != nil:
-		r.requeue(p, pace.ScanRetry)
-	case !current:
-		c.Remove(p.Parcel)
+	case !r.prepare(p):
+	case r.isOverdue(&p.Item):
+		r.record(p, jobResult{State: runExpired})
 	case r.t == nil:
 		r.record(p, jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(r.o))})
 	case r.remote():
@@ -80,6 +72,27 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 		r.requeue(p, retry.Jitter(workersBusy, run.ID, 0))
 	}
 	c.Work(-1)
+}
+
+// prepare reads the argument of a job, and reports whether this holder may continue with it. If not, the job has been
+// removed, requeued or left to the next holder.
+func (r *jobRunner) prepare(p dueJob) bool {
+	c := p.c
+	current, err := c.IsCurrent(p.Parcel)
+	if current {
+		err = c.ReadBody(p.Parcel)
+	}
+	c.p.step("before job", p.From)
+	switch {
+	case c.Context().Err() != nil || !c.t.valid():
+	case err != nil:
+		r.requeue(p, pace.ScanRetry)
+	case !current:
+		c.Remove(p.Parcel)
+	default:
+		return true
+	}
+	return false
 }
 
 func (r *jobRunner) requeue(p dueJob, after time.Duration) {
@@ -247,6 +260,10 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	if len(result.Trail) > 0 {
 		item.Trail = result.Trail
 	}
+	if len(result.Added) > 0 {
+		item.Added = result.Added
+	}
+	item.Doubt = r.doubtAfter(p, result)
 	var wait time.Duration
 	var dead bool
 	switch result.State {
@@ -261,16 +278,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
-		if unknownWork.MatchString(result.Setback.Text) {
-			result.Setback = waitForBuild(result.Setback.Text)
-		}
-		if result.Setback.Asked && !result.Setback.Blocked {
-			if !result.Idle { // a restored job may poll more or less often before it adds its work
-				item.Rounds++
-			}
-			item.Trail = calltrail.NextRound(item.Trail)
-		}
-		wait, dead = c.failed(&item, result.Setback, r.d)
+		wait, dead = r.countSetback(c, &item, result)
 	case runUnknown:
 		wait, dead = r.countCrash(c, &item)
 	case runInterrupted: // it is due again immediately
@@ -278,26 +286,38 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 			item.Deaths = 0
 		}
 	}
-	if !dead {
-		item.Due = storedTime(c.p.clock.Now().Add(wait))
+	switch {
+	case dead:
+		r.giveUp(p, item, reportedError(item, result))
+	case result.State == runExpired || r.isOverdue(&item):
+		expired := internals{}.Expired(item.Error, item.Doubt == store.InDoubt)
+		item.Error = shortErrorText(expired.Error())
+		item.Failed = c.p.clock.Now().UnixMicro()
+		r.giveUp(p, item, expired)
+	default:
+		item.Due = store.Earlier(storedTime(c.p.clock.Now().Add(wait)), r.d.deadlineOf(&item))
 		c.Replace(p.Parcel, item, queue.AsRetry)
-		return
 	}
-	// A job that was canceled or replaced while it ran must not be reported as failed.
-	if current, err := c.IsCurrent(p.Parcel); err == nil && !current {
-		c.Remove(p.Parcel)
-		return
+}
+
+// countSetback is courier.failed for a job whose function has returned an error.
+func (r *jobRunner) countSetback(c *courier, item *store.Item, result jobResult) (wait time.Duration, dead bool) {
+	s := result.Setback
+	if unknownWork.MatchString(s.Text) {
+		s = waitForBuild(s.Text)
 	}
-	if report := r.d.job.onFailure; report != nil && c.answerable() {
-		m, err := report(carry.Set(item.Carried).Into(context.Background()), item.Data, errors.New(item.Error))
-		if err == nil {
-			logqueue.Of(c.p.node).Warn("job failed for good, reporting to its sender", append(attrsOf(item), "error", item.Error)...)
-			c.Replace(p.Parcel, c.toSender(item, m), queue.AsNew)
-			return
+	if s.Polls() {
+		if !result.Idle { // a restored job may poll more or less often before it adds its work
+			item.Rounds++
+			item.Added = nil
 		}
-		item.Error += "; OnFailure failed: " + setbackOf(err).Text
+		item.Trail = calltrail.NextRound(item.Trail)
 	}
-	c.bury(p.Parcel, item)
+	wait, dead = c.failed(item, s, r.d)
+	if s.Waits() { // also if it has passed on the delay of a callee, so that it is listed as waiting
+		item.BlockedSince = cmp.Or(item.BlockedSince, item.Failed)
+	}
+	return wait, dead
 }
 
 // countCrash is courier.failed for a job whose node has died.

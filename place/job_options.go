@@ -19,6 +19,7 @@ import (
 // jobOptions are the options that only [Jobs] and [Cron] take. Zero is the default.
 type jobOptions struct {
 	timeout, grace time.Duration
+	deadline       time.Duration
 	concurrency    int
 	limits         permit.Limits
 	// These take the stored argument. They are nil unless the option is given.
@@ -103,8 +104,11 @@ func LimitBy[T any](key func(T) string, n int) Option {
 }
 
 // OnFailure applies to [Jobs] that an entity or a singleton adds. When a job has failed for good, the result of message
-// is posted to that process, and the job does not become a [DeadLetter]. err has only the text of the last error. See
-// [Reply] for the result of a job that succeeds.
+// is posted to that process, and the job does not become a [DeadLetter]. See [Reply] for the result of a job that
+// succeeds.
+//
+// err is the last error, in which errors.Is recognizes those of banyan.RegisterError and service.Error. If any attempt
+// may have taken effect, Classify(err).Maybe is true.
 func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) Option {
 	return option{"OnFailure", func(d *declaration) {
 		d.job.args = append(d.job.args, reflect.TypeFor[T]())

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
@@ -51,7 +52,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 	t.run = func(ctx context.Context, data []byte) error {
 		var arg T
 		if err := decodeItem(data, reflect.ValueOf(&arg)); err != nil {
-			return err
+			return unattemptedError{err}
 		}
 		if carry.Users.Load() == 0 {
 			return run(ctx, arg)
@@ -139,7 +140,11 @@ func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o 
 		failed, err = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
 	}
 	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
-	err = j.sendToDesk(ctx, item, o, err, key...)
+	if err != nil || item.ID == "" { // without an id it has a key, which keeps it from being added twice
+		err = j.sendToDesk(ctx, item, o, err, key...)
+	} else {
+		err = addItemOnce(ctx, item, o.name, func() error { return j.sendToDesk(ctx, item, o, nil, key...) })
+	}
 	if err != nil {
 		failed()
 	}
@@ -155,7 +160,10 @@ type addedJob[T any] struct {
 
 // Cancel is [Cancel] for a job that Enqueue has added outside a turn.
 func (j *Job[T]) Cancel(ctx context.Context, name string) error {
-	return j.sendToDesk(ctx, store.Item{}, Named(name), nil)
+	// If it ran again after a wait, it would cancel a job whose Enqueue is skipped.
+	return internals{}.AddOnce(ctx, digestOf("cancel", j.d.name, name), "", func() error {
+		return j.sendToDesk(ctx, store.Item{}, Named(name), nil)
+	})
 }
 
 var errJobNotGiven = errors.New("this node was started without the job type: pass it to service.Main or place.Start")
@@ -169,6 +177,8 @@ type runningJob struct {
 	reply      *atomic.Pointer[store.Item]
 	added      positions
 	trail      *calltrail.Attempt
+	log        *addlog.Attempt
+	timedOut   bool // set when the attempt has ended
 
 	// These are for StepsOf, and are not set in the context of a step.
 	office    *office

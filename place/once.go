@@ -376,7 +376,10 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 	readOnly, idempotent := markersOf(query)
 	resends := to.d.saving == transactional && to.hasRows()
 	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
-		return nil, nil
+		if readOnly {
+			return nil, nil
+		}
+		return watchCall(ctx, to, nil), nil
 	}
 	from := to.caller()
 	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes], resends: resends}
@@ -388,7 +391,10 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
 	}
 	t.seq, t.window = t.lane.begin(from)
-	return t, nil
+	if readOnly || idempotent {
+		return t, nil
+	}
+	return watchCall(ctx, to, t), nil
 }
 
 // markersOf calls the methods ReadOnly and Idempotent of a message. One whose method panics is neither.

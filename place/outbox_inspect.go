@@ -25,7 +25,8 @@ func init() { // they may get fields
 
 // OutboxStats describes the posts, jobs and reminders of a node.
 type OutboxStats struct {
-	// Posts and Jobs are due in the shards that the node holds, and have not finished. That includes those on disk.
+	// Posts and Jobs are due or waiting in the shards that the node holds, and have not finished. That includes those
+	// on disk. Up to 1,000 reminders that wait count as posts.
 	Posts, Jobs int
 	// Oldest is for how long the node has been trying the oldest of these posts.
 	Oldest time.Duration
@@ -35,8 +36,8 @@ type OutboxStats struct {
 	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of. In a
 	// service of up to five nodes these are all. Counting stops at 1,000.
 	DeadLetters int
-	// Failing is the number of posts, jobs and reminders that have failed at least eight times and are still being
-	// retried. Counting stops at 1,000.
+	// Failing is the number of posts, jobs, reminders and undos that have failed at least eight times and are still
+	// being retried. Counting stops at 1,000.
 	Failing int
 	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused, since the last pause or resume.
 	OldestJob time.Duration
@@ -49,7 +50,7 @@ type OutboxStats struct {
 func (p *Placer) Outbox() OutboxStats {
 	o := p.office
 	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
-		Failing: o.failing.Count()}
+		Failing: o.failing.Count(), Posts: len(o.waitingReminders.list())}
 	for _, c := range o.usedCouriers() {
 		n, oldest := c.Posts()
 		s.Posts, s.Oldest = s.Posts+n, max(s.Oldest, oldest)
@@ -107,9 +108,10 @@ func (outboxQuery) Call(s *remoteServer, _ *banyan.Self) (OutboxStats, error) {
 // JobStats describes the jobs of one type in the shards that a node holds. The sum over all nodes is the cluster's.
 type JobStats struct {
 	Name string
-	// Waiting jobs are due. Delayed ones, and those that wait for a retry, are not counted.
+	// Waiting jobs are due, or wait without having failed: for a client, an outbox or another build, or after NotNow.
+	// The latter are counted like Retrying. Jobs that are delayed or poll are not counted.
 	Waiting, Running int
-	// Oldest is the longest time for which a waiting job has been in the node's memory.
+	// Oldest is the longest time for which a job that is due has been in the node's memory.
 	Oldest time.Duration
 	Paused bool
 	// Retrying jobs have failed, and their next attempt is not due yet. After a shard has moved or its node has
@@ -185,7 +187,7 @@ type WorkState string
 // The states of work.
 const (
 	WorkRunning WorkState = "running" // only jobs
-	WorkWaiting WorkState = "waiting" // it is due
+	WorkWaiting WorkState = "waiting" // it is due, or waits without having failed
 	WorkDelayed WorkState = "delayed" // by After, or a job until its retry
 )
 
@@ -226,7 +228,7 @@ const (
 )
 
 // Work lists up to limit, but at most 1,000, of the posts and jobs in the shards that the node holds: first the running
-// ones. While reminders are paused, it also lists those that are due, like posts of an entity to itself. It searches
+// ones. It also lists reminders that wait, or are due during a pause, like posts of an entity to itself. It searches
 // 50,000 stored items. complete says that it has found all that match.
 func (r Remote) Work(ctx context.Context, f WorkFilter, limit int) (list []Work, complete bool, err error) {
 	found, err := banyan.Call(ctx, r.at, workQuery{f, limit})
@@ -247,7 +249,7 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 	answerAside(self, func(ctx context.Context) (workList, error) {
 		ctx, cancel := context.WithTimeout(ctx, store.Timeout*3/5) // the caller gets what has been found by then
 		defer cancel()
-		search := workSearch{workQuery: workQuery{m.Filter, min(positiveOr(m.Limit, maxWorkList), maxWorkList)}, running: map[string]bool{}}
+		search := workSearch{workQuery: workQuery{m.Filter, min(positiveOr(m.Limit, maxWorkList), maxWorkList)}, listed: map[string]bool{}}
 		search.Complete = true
 		couriers := s.p.office.allCouriers()
 		coldsort.Sort(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
@@ -256,9 +258,13 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 				if e, local := run.Local.(*execution); local && e.idle.Load() {
 					return // its row is listed as waiting
 				}
-				search.running[i.ID] = true
-				search.add(i, WorkRunning, run.Node, run.Began)
+				search.listed[i.ID] = true
+				search.addItem(i, WorkRunning, run.Node, run.Began)
 			})
+		}
+		for _, reminder := range s.p.office.waitingReminders.list() {
+			search.listed[reminder.ID] = true
+			search.add(reminder)
 		}
 		for _, c := range couriers {
 			for _, start := range c.Ranges(m.Filter.Name, m.Filter.selects(WorkWaiting), m.Filter.selects(WorkDelayed)) {
@@ -276,17 +282,32 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 type workSearch struct {
 	workQuery
 	workList
-	running map[string]bool
+	listed  map[string]bool // the ids of running jobs and waiting reminders
 	scanned int
 }
 
-func (s *workSearch) add(i store.Item, state WorkState, node banyan.Atom, at time.Time) {
+func workOf(i store.Item, state WorkState) Work {
+	return Work{ID: i.ID, From: i.From, To: receiverName(i.To, i.Key), Name: i.Name, JSON: shortJSON(i.Data), State: state,
+		Named: i.Named, Attempts: i.Attempts, Error: i.Error}
+}
+
+func (s *workSearch) addItem(i store.Item, state WorkState, node banyan.Atom, at time.Time) {
+	if !s.Filter.matches(i.Name, i.From, i.Error) || !s.Filter.selects(state) { // before its argument is decoded
+		return
+	}
+	w := workOf(i, state)
+	w.Node = node
+	w.Time = at
+	s.add(w)
+}
+
+func (s *workSearch) add(w Work) {
 	switch {
-	case !s.Filter.matches(i.Name, i.From, i.Error) || !s.Filter.selects(state):
+	case !s.Filter.matches(w.Name, w.From, w.Error) || !s.Filter.selects(w.State):
 	case len(s.List) == s.Limit:
 		s.Complete = false
 	default:
-		s.List = append(s.List, Work{i.ID, i.From, receiverName(i.To, i.Key), i.Name, shortJSON(i.Data), state, node, at, i.Named, i.Attempts, i.Error})
+		s.List = append(s.List, w)
 	}
 }
 
@@ -311,10 +332,10 @@ func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) 
 					continue
 				}
 			}
-			if !q.Waits() && q.Seq() == "" {
-				s.add(q.Item, WorkDelayed, "", micro(q.Due))
-			} else if !s.running[q.ID] {
-				s.add(q.Item, WorkWaiting, "", time.Time{})
+			if !q.Waits() && q.Seq() == "" && q.BlockedSince == 0 {
+				s.addItem(q.Item, WorkDelayed, "", micro(q.Due))
+			} else if !s.listed[q.ID] {
+				s.addItem(q.Item, WorkWaiting, "", time.Time{})
 			}
 		}
 	}
@@ -334,10 +355,9 @@ func (s *workSearch) addOverdueReminders(ctx context.Context, c *courier) {
 			reminders, err := c.t.store.Reminders(ctx, due.Key)
 			s.Complete = err == nil
 			for _, r := range reminders {
-				if r.At <= now {
-					item := reminderItem(c.d.name, due.Key, at, r, time.Time{})
+				if item := reminderItem(c.d.name, due.Key, at, r, time.Time{}); r.At <= now && !s.listed[item.ID] {
 					item.Named, _ = splitReminder(r)
-					s.add(item, WorkWaiting, "", time.Time{})
+					s.addItem(item, WorkWaiting, "", time.Time{})
 				}
 			}
 			cursor = due.Next()

@@ -74,7 +74,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 			_, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
 		}
 		if err == nil {
-			err = receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts))
+			err = addItemOnce(ctx, item, "", func() error { return receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts)) })
 		}
 		if err != nil {
 			return fmt.Errorf("place: post %T: %w", m, err)
@@ -94,7 +94,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	}
 	if err == nil {
 		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
-			return true, receiver.p.postAlone(ctx, receiver, item)
+			return true, addItemOnce(ctx, item, "", func() error { return receiver.p.postAlone(ctx, receiver, item) })
 		})
 		if err != nil {
 			failed()
@@ -185,6 +185,9 @@ func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
 	item.Label = o.label
 	if o.delay > 0 {
 		item.Due = storedTime(clock.Now().Add(o.delay))
+	}
+	if item.To == "" {
+		item.FirstDue = cmp.Or(item.Due, clock.Now().UnixMicro())
 	}
 	switch {
 	case o.urgent && item.To != "":

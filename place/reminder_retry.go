@@ -80,6 +80,9 @@ func (rb *reminderBackoffs) set(r store.Reminder, b reminderRetry) {
 // begin notes that the open turn handles a reminder, or, with an error, that it cannot.
 func (rb *reminderBackoffs) begin(r store.Reminder, err error) {
 	rb.reminded = true
+	if rb.of(r).until != 0 {
+		rb.a.tenure.p.office.waitingReminders.forget(rb.a.reminderKey(r))
+	}
 	if err == nil {
 		rb.fired = append(rb.fired, firing{r, rb.a.staged.seq + 1})
 		return
@@ -141,6 +144,9 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, s retry.Setback) {
 	b.forBuild = s.OtherBuild
 	b.run = ""
 	rb.set(r, b)
+	if s.Blocked {
+		a.tenure.p.office.waitingReminders.note(a, r, s.Text, next.Wait)
+	}
 	if next.Failed && b.Failures&(b.Failures-1) == 0 {
 		rb.warn("reminder failed, retrying", r, s)
 	}

@@ -39,8 +39,10 @@ func Permanent(err error) error {
 }
 
 // RetryAfter marks the error of a job, a post or a reminder that is to be retried after d, but at least 100 ms. That
-// does not count as a failure. As the error of a call it is also [Temporary], and service.Answer sends d in
-// Retry-After. RetryAfter(nil, d) is nil.
+// does not count as a failure. Use it to poll: the attempt may have taken effect, and the work that the next one adds
+// has new ids. If nothing has happened, use [NotNow].
+//
+// As the error of a call it is also [Temporary], and service.Answer sends d in Retry-After. RetryAfter(nil, d) is nil.
 func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
@@ -48,9 +50,25 @@ func RetryAfter(err error, d time.Duration) error {
 	return &directedError{error: err, after: max(d, retry.FirstPause)}
 }
 
+// NotNow marks the error of an attempt that has had no effect, as when a provider has answered with 429. The job, step,
+// post or reminder is retried after d, but at least 100 ms. It keeps its ids, and uses no attempt. [Deadline] limits
+// how long a job does so.
+//
+// NotNow speaks only for this attempt, and only for the function that calls it. It does not remove the doubt of an
+// earlier attempt, or of an error such as a timeout. A step that passes on the NotNow of a callee is in doubt.
+//
+// As the error of a call or a consumer it is like [RetryAfter]. NotNow(nil, d) is nil.
+func NotNow(err error, d time.Duration) error {
+	if err == nil {
+		return nil
+	}
+	return &directedError{error: err, after: max(d, retry.FirstPause), notNow: true}
+}
+
 type directedError struct {
 	error
 	permanent bool
+	notNow    bool
 	after     time.Duration
 }
 
@@ -58,16 +76,24 @@ func (e *directedError) Unwrap() error { return e.error }
 
 func (e *directedError) Is(target error) bool { return target == turn.ErrRetryAfter && e.after > 0 }
 
-// hasOwnDirective reports whether the outermost mark of an error is not from a callee.
-func hasOwnDirective(err error) bool {
-	switch err.(type) {
-	case *directedError:
-		return true
+// ownDirectives returns the marks of an error that are not from a callee, the outermost first.
+func ownDirectives(err error) (marks []*directedError) {
+	switch e := err.(type) {
 	case *banyan.NestedError, *banyan.OpError:
-		return false
+		return nil
+	case *directedError:
+		marks = append(marks, e)
 	}
-	return slices.ContainsFunc(failure.Wrapped(err), hasOwnDirective)
+	for _, cause := range failure.Wrapped(err) {
+		marks = append(marks, ownDirectives(cause)...)
+	}
+	return marks
 }
+
+// unattemptedError is the error of an attempt that has not reached its function.
+type unattemptedError struct{ error }
+
+func (e unattemptedError) Unwrap() error { return e.error }
 
 // Attempt returns the number of the attempt at a job, counted from 1. With the self of a handler, it does so for a post
 // or a reminder. Elsewhere it returns 0.
@@ -85,14 +111,20 @@ const maxErrorText = 1000
 
 func setbackOf(err error) retry.Setback {
 	v := classify(err)
+	own := ownDirectives(failure.Usable(err))
 	s := retry.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After}
 	switch {
 	case v.OtherBuild:
-		return waitForBuild(s.Text)
+		s = waitForBuild(s.Text)
 	case v.After > 0:
-		s.Asked = hasOwnDirective(err)
-		s.Blocked = wraps(err, ErrOutboxFull) || wraps(err, failure.ErrOffline)
+		s.Asked = len(own) > 0
+		s.NotNow = s.Asked && own[0].notNow
+		s.Full = wraps(err, ErrOutboxFull)
+		s.Blocked = s.NotNow || s.Full || wraps(err, failure.ErrOffline)
 	}
+	_, unattempted := err.(unattemptedError)
+	answered := !v.Temporary && !v.OtherBuild || slices.ContainsFunc(own, func(mark *directedError) bool { return mark.notNow })
+	s.Final = unattempted || answered && !v.InDoubt()
 	return s
 }
 
@@ -120,11 +152,15 @@ func (o *office) decide(p retry.Policy, id string, h retry.History, s retry.Setb
 	if d.Failed {
 		o.failures.Add(1)
 	}
+	o.noteFailing(id, d)
+	o.noteBuildWait(id, s, d)
+	return d
+}
+
+func (o *office) noteFailing(id string, d retry.Decision) {
 	if d.Failed && !d.GiveUp && d.Failures >= failingAttempts {
 		o.failing.Note(id, d.Wait)
 	}
-	o.noteBuildWait(id, s, d)
-	return d
 }
 
 func (o *office) noteBuildWait(id string, s retry.Setback, d retry.Decision) {
@@ -150,7 +186,7 @@ func (e *postFailure) Error() string { return withRetryMark(e.verdict, e.text) }
 func postFailureOf(err error) error {
 	s := setbackOf(err)
 	return &postFailure{s.Text, failure.Verdict{
-		Report:    failure.Report{Throttled: s.Blocked},
+		Report:    failure.Report{Throttled: s.Blocked && !s.NotNow},
 		Directive: failure.Directive{Permanent: s.Permanent, After: s.After, OtherBuild: s.OtherBuild},
 	}}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
@@ -178,9 +179,12 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	}
 	x.attempts.Add(1)
 	defer x.attempts.Add(-1)
-	slot := r.admit(e)
+	slot := r.admit(e, p)
+	if slot == nil {
+		return x.expire(e)
+	}
 	trail := x.resumeTrail(&e, p)
-	if !r.begin(&e) {
+	if !r.begin(&e, p) {
 		e.closeTrail(trail)
 		slot.Release()
 		x.journal.put(e)
@@ -189,7 +193,8 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	}
 
 	slot.Begin()
-	value, s := r.invoke(e, p, f, slot, trail)
+	log := addlog.Resume(e.Added, p.retries(e), p.attempts > 0, e.Failures)
+	value, s := r.invoke(e, p, f, slot, trail, log)
 	e.closeTrail(trail)
 	switch {
 	case s.err == nil:
@@ -200,18 +205,53 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 		// finds the step running, and so in doubt.
 		r.stopIfHalted()
 	default:
-		how := placeHooks.Setback(s.err)
-		next := p.retries().Next(x.id(e), e.history(), how, time.Now())
-		x.scheduler.Decided(x.id(e), how, next)
-		e.fail(s, next)
+		x.fail(&e, p, s, log)
 	}
+	if e.State == stepWaiting && p.isOverdue(e) {
+		return x.expire(e)
+	}
+	x.journal.put(e)
+	return e
+}
+
+// fail decides what follows an attempt that has returned an error.
+func (x *execution) fail(e *entry, p policy, s setback, log *addlog.Attempt) {
+	added, how := log.End(placeHooks.Setback(s.err))
+	if added != nil {
+		e.Added = added
+	}
+	id := x.id(*e)
+	next := p.retries(*e).Next(id, e.history(), how, time.Now())
+	x.scheduler.Decided(id, how, next)
+	e.fail(s, how, next)
+	if e.State != stepWaiting {
+		return
+	}
+	if p.deadline != 0 {
+		e.Due = min(e.Due, p.deadlineOf(*e))
+	}
+	if !e.isUndo() || !next.Failed {
+		return
+	}
+	x.scheduler.UndoFailed(id, next)
+	if e.Failures&(e.Failures-1) == 0 { // a power of two
+		x.logger().Warn("workflow undo failed, retrying", "run", x.ticket.Key, "step", e.Name, "attempts", e.Failures, "error", how.Text)
+	}
+}
+
+// expire gives up a step whose deadline has passed, and returns the changed entry.
+func (x *execution) expire(e entry) entry {
+	// A restore forgets the attempts since its backup, and this step gets no other to find out about them.
+	e.Uncertain = e.Uncertain || e.Started < x.scheduler.RestoredAt()
+	e.Outcome = failed(placeHooks.Expired(e.Outcome.Failure.text(), e.Uncertain))
+	e.giveUp()
 	x.journal.put(e)
 	return e
 }
 
 // resumeTrail returns what follows the keyed calls of the next attempt at a step.
 func (x *execution) resumeTrail(e *entry, p policy) *calltrail.Attempt {
-	name, lifetime := e.Name, placeHooks.ReceiptLifetime(x.ctx, p.retries(), e.Failures+1)
+	name, lifetime := e.Name, placeHooks.ReceiptLifetime(x.ctx, p.retries(*e), e.Failures+1)
 	if e.Kind == kindStep {
 		return calltrail.Resume(e.Trail, lifetime, func(_ context.Context, trail []byte) error { return x.journal.saveTrail(name, trail) })
 	}
@@ -229,22 +269,37 @@ func (e *entry) closeTrail(attempt *calltrail.Attempt) {
 	}
 }
 
-// admit waits until the limits allow one more step.
-func (r *Run) admit(e entry) placehook.Slot {
+// admit waits until the limits allow one more step. It returns nil if the deadline of the step passes first.
+func (r *Run) admit(e entry, p policy) placehook.Slot {
+	if p.isOverdue(e) {
+		return nil
+	}
 	if r.inStep.Load() {
 		return outerSlot{}
 	}
-	if r.x.ticket.Stepless {
-		r.x.noteHalt(func(h *halt) { h.needsSlot = true })
+	stop := func() {
+		if e.State == stepNew && p.deadline != 0 { // else its time would begin again with the next job
+			e.State = stepReady
+			r.x.journal.put(e)
+		}
 		r.stop()
 	}
-	slot, err := r.x.scheduler.Admit(r.x.ctx)
+	if r.x.ticket.Stepless {
+		r.x.noteHalt(func(h *halt) { h.needsSlot = true })
+		stop()
+	}
+	ctx, cancel := p.withDeadline(r.x.ctx, e)
+	defer cancel()
+	slot, err := r.x.scheduler.Admit(ctx)
 	if err == nil && e.State == stepNew && r.pass.mode == forward && r.journalIsFull() { // parallel steps have filled it
 		slot.Release()
 		r.faultOfLimit(e.Name)
 	}
 	if err == nil {
 		return slot
+	}
+	if errors.Is(err, context.DeadlineExceeded) && r.x.ctx.Err() == nil {
+		return nil
 	}
 	r.x.noteHalt(func(h *halt) {
 		if errors.Is(err, placehook.ErrYield) {
@@ -253,7 +308,7 @@ func (r *Run) admit(e entry) placehook.Slot {
 			h.retry = err
 		}
 	})
-	r.stop()
+	stop()
 	return nil
 }
 
@@ -267,17 +322,17 @@ func (outerSlot) Release() {}
 func (outerSlot) Detach() {}
 
 // begin stores that an attempt is running. If it must not run after all, begin sets another state and reports false.
-func (r *Run) begin(e *entry) bool {
+func (r *Run) begin(e *entry, p policy) bool {
 	x := r.x
 	e.State = stepRunning
 	e.Decisive = e.Kind == kindCall || x.hasUndo()
 	x.journal.put(*e)
 	// The commit also stores the previous result, and brings news of a cancellation. The first step of a job needs
-	// neither. If it can simply be repeated, its start is only for operators, and can wait.
-	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive {
+	// neither. If it is sure to be repeated after a crash, its start is only for operators, and can wait.
+	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive || p.deadline != 0 {
 		x.journal.commit()
 	}
-	if !x.mayContinue() {
+	if !x.mayContinue() || p.isOverdue(*e) {
 		e.State = stepReady
 		return false
 	}
@@ -293,13 +348,15 @@ func (x *execution) firstAttempt() bool {
 }
 
 // invoke calls the function of a step, and releases its slot when that returns, however late.
-func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *calltrail.Attempt) ([]byte, setback) {
+func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *calltrail.Attempt, log *addlog.Attempt) ([]byte, setback) {
 	x := r.x
 	info := attemptInfo{x.id(e), e.Failures + 1}
 	ctx := context.WithValue(x.ctx, attemptKey{}, info)
-	ctx = placeHooks.StepContext(ctx, info.id, info.number, trail)
+	ctx = placeHooks.StepContext(ctx, info.id, info.number, trail, log)
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
+	ctx, release := p.withDeadline(ctx, e)
+	defer release()
 
 	outer := r.inStep.Swap(true)
 	defer r.inStep.Store(outer)

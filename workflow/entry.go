@@ -36,6 +36,7 @@ func (k stepKind) hasAttempts() bool { return k == kindStep || k == kindCall }
 //	           -> failed     the step gives up, and no effect is left to account for
 //	           -> blocked    the step gives up, and the run must know whether it has taken effect
 //	           -> waiting    it will be retried
+//	new, ready -> failed or blocked: its deadline has passed
 //	waiting    -> ready      its time has come
 //	           -> failed     it is interrupted
 //	blocked    -> ready      the run is retried or canceled
@@ -79,6 +80,10 @@ type entry struct {
 	// Since is when the step began, or last got new attempts. The others are its retry.History since then.
 	Failures                         int
 	Since, FirstFailed, BlockedSince int64
+	// Retried is when an operator last gave the step new attempts, or 0. Its deadline counts from then, or from Started.
+	Retried int64
+	// Added has the work that an unfinished step has added before it waited: see package addlog.
+	Added []byte
 	// Trail has the keyed calls of an unfinished step: see package calltrail.
 	Trail []byte
 	// Round counts the changes of the step's id.
@@ -202,6 +207,7 @@ func (e *entry) finish(o outcome) {
 	e.Held = false
 	e.Settled = nil
 	e.Trail = nil
+	e.Added = nil
 }
 
 func (e *entry) waitFor(d time.Duration) {
@@ -252,13 +258,15 @@ func (e entry) history() retry.History {
 }
 
 // fail sets the state after a failed attempt.
-func (e *entry) fail(s setback, next retry.Decision) {
+func (e *entry) fail(s setback, how retry.Setback, next retry.Decision) {
 	verdict := placeHooks.Classify(s.err)
 	isCall := e.Kind == kindCall
-	// The rollback of a callee covers all of a Call, but not what a Step has done besides.
-	maybe := s.timedOut || verdict.Maybe || !isCall && verdict.InDoubt()
+	// An attempt that has reached its function or handler is in doubt, unless it has had a final answer. The rollback of
+	// a callee does not cover the calls that it has made.
+	reached := !isCall || !s.unsent && !errors.Is(s.err, banyan.ErrNotDelivered)
+	maybe := s.timedOut || verdict.Maybe || reached && !how.Final
 	e.Outcome = failed(s.err)
-	e.Uncertain = e.Uncertain || maybe || e.undoneByID()
+	e.Uncertain = e.Uncertain || maybe || e.undoneByID() && !how.NotNow
 	e.Failures = next.Failures
 	e.FirstFailed = next.FirstFailed
 	e.BlockedSince = next.BlockedSince
@@ -285,8 +293,14 @@ func (e *entry) fail(s setback, next retry.Decision) {
 			e.Round++ // under the same id, the callee would repeat its refusal
 		}
 	}
+	e.giveUp()
+}
+
+// giveUp ends the attempts at a step, whose Outcome is set.
+func (e *entry) giveUp() {
 	if e.isUndo() || e.Uncertain && e.needsOutcome() {
 		e.State = stepBlocked
+		e.Due = 0
 		return
 	}
 	e.finish(e.Outcome)
@@ -295,7 +309,7 @@ func (e *entry) fail(s setback, next retry.Decision) {
 // size estimates the bytes of the stored entry.
 func (e entry) size() int {
 	const fixed = 600
-	n := fixed + len(e.To) + len(e.Input) + len(e.Outcome.Value) + len(e.Settled) + len(e.Trail)
+	n := fixed + len(e.To) + len(e.Input) + len(e.Outcome.Value) + len(e.Settled) + len(e.Trail) + len(e.Added)
 	if f := e.Outcome.Failure; f != nil {
 		n += len(f.Text) + len(f.Encoded)
 	}

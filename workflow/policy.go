@@ -4,6 +4,7 @@ package workflow
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/retry"
@@ -15,6 +16,7 @@ type StepOption struct{ p policy }
 // policy has zero for a default.
 type policy struct {
 	timeout, period time.Duration
+	deadline        time.Duration
 	attempts        int
 	undo            *undo
 }
@@ -28,18 +30,28 @@ const defaultTimeout = time.Minute
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
 // MaxAttempts applies to [Step], [Call] and each sort of undo. It sets after how many failures the step gives up. The
-// default is 20, which take about ten minutes.
+// default is 20, which take about ten minutes. For an undo it is 5,000, which take more than three days.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
 // RetryFor applies to [Step], [Call] and each sort of undo. It stops retrying when d has passed since the first
-// failure. With [MaxAttempts] too, the first limit applies. Neither counts place.RetryAfter.
+// failure. With [MaxAttempts] too, the first limit applies. Neither limits a step that waits: see [Deadline].
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
+
+// Deadline applies to [Step], [Call] and each sort of undo. It gives the step up when d has passed since the function
+// first reached it, whatever it is waiting for. No attempt starts after that, and the context of a running one is
+// canceled. The step returns an error that matches context.DeadlineExceeded, or parks the run as it would for
+// [MaxAttempts]. [Ref.Retry] gives a step that has parked its run a new deadline.
+func Deadline(d time.Duration) StepOption {
+	const longest = 100 * 365 * 24 * time.Hour // so that no time overflows
+	return StepOption{policy{deadline: min(max(d, 0), longest)}}
+}
 
 // policyOf merges options. Of two of the same sort, the later applies.
 func policyOf(opts []StepOption) (p policy) {
 	for _, o := range opts {
 		p.timeout = cmp.Or(o.p.timeout, p.timeout)
 		p.period = cmp.Or(o.p.period, p.period)
+		p.deadline = cmp.Or(o.p.deadline, p.deadline)
 		p.attempts = cmp.Or(o.p.attempts, p.attempts)
 		p.undo = cmp.Or(o.p.undo, p.undo)
 	}
@@ -47,10 +59,13 @@ func policyOf(opts []StepOption) (p policy) {
 }
 
 // policy is policyOf with the defaults of the workflow. A step that sets either limit on retries gets neither default.
-func (r *Run) policy(opts []StepOption) policy {
+func (r *Run) policy(e entry, opts []StepOption) policy {
 	p := policyOf(opts)
 	defaults := r.x.def.options
 	p.timeout = cmp.Or(p.timeout, defaults.Timeout, defaultTimeout)
+	if !e.isUndo() { // an undo is no less needed for being late
+		p.deadline = cmp.Or(p.deadline, defaults.Deadline)
+	}
 	if p.attempts == 0 && p.period == 0 {
 		p.attempts = defaults.Attempts
 		p.period = defaults.RetryFor
@@ -58,6 +73,27 @@ func (r *Run) policy(opts []StepOption) policy {
 	return p
 }
 
-func (p policy) retries() retry.Policy {
+func (p policy) retries(e entry) retry.Policy {
+	if e.isUndo() && p.attempts == 0 && p.period == 0 {
+		return retry.Policy{Attempts: retry.UndoAttempts}
+	}
 	return retry.Policy{Attempts: p.attempts, Period: p.period}.OrDefault()
+}
+
+// deadlineOf returns the time at which a step is given up, or 0.
+func (p policy) deadlineOf(e entry) int64 {
+	if p.deadline == 0 {
+		return 0
+	}
+	return cmp.Or(e.Retried, e.Started) + p.deadline.Microseconds()
+}
+
+func (p policy) isOverdue(e entry) bool { return p.deadline != 0 && now() >= p.deadlineOf(e) }
+
+// withDeadline returns a context that is done at the deadline of a step, if that has one.
+func (p policy) withDeadline(ctx context.Context, e entry) (context.Context, context.CancelFunc) {
+	if p.deadline == 0 {
+		return ctx, func() {}
+	}
+	return context.WithDeadline(ctx, timeOf(p.deadlineOf(e)))
 }

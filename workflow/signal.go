@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
@@ -28,8 +29,14 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 		return to.wrap("signal", err)
 	}
 	ctx = placehook.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
-	_, err = send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
-	return to.wrap("signal", err)
+	deliver := func() error {
+		_, err := send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
+		return err
+	}
+	if friend.Of[banyan.Node]().HasOnce(opts) {
+		return to.wrap("signal", deliver())
+	}
+	return to.wrap("signal", placeHooks.AddOnce(ctx, "signal "+to.String()+" "+string(s), string(data), deliver))
 }
 
 // sentSignal is what a repeat of a signal must have in common with it.

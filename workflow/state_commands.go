@@ -195,7 +195,7 @@ func (s *state) cancel(self *banyan.Self) error {
 		s.Again = true
 	}
 	// The outcome of a blocked step decides what there is to undo, and its cause may be gone by now.
-	s.unblock(func(e entry) bool { return !e.Held })
+	s.unblock(actionCancel)
 	if s.compensating() {
 		s.LateCancel = true
 		return nil
@@ -217,7 +217,7 @@ func (s *state) retry() {
 			s.Waits[i].Due = now()
 		}
 	}
-	s.unblock(func(entry) bool { return true })
+	s.unblock(actionRetry)
 	s.Problem = ""
 	s.Again = true
 }
@@ -282,6 +282,8 @@ func (s *state) settleStep(e entry, m settlement) error {
 		e.finish(outcome{})
 	case e.isUndo():
 		e.Trail = nil // none of its calls has taken effect
+		e.Added = nil
+		e.Retried = now()
 		e.unblock()
 		s.adoptUndo(strings.TrimSuffix(e.Name, undoSuffix))
 	default:

@@ -21,6 +21,8 @@ type wait struct {
 	// Canceled means that the child has been sent a cancellation. Each replay of a failed branch asks for one again.
 	Canceled bool
 
+	// Retried means that an operator has asked for new attempts at a blocked step, and so for a new deadline.
+	Retried bool
 	// Delays counts how often the timeout of a wait for signals has been put off. Due is then the next check.
 	Delays int
 	// Doubt, if it is set, is why the wait needs an operator.
@@ -91,10 +93,13 @@ func (s *state) deliverSignals() {
 func (s *state) endDueWaits(selected func(wait) bool) {
 	size := 0
 	isDue := func(w wait) bool { return selected(w) && size < maxBatch }
-	s.endWaits(isDue, func(_ wait, e *entry) bool {
+	s.endWaits(isDue, func(w wait, e *entry) bool {
 		size += e.size()
 		switch {
 		case e.State == stepBlocked:
+			if w.Retried {
+				e.Retried = now()
+			}
 			e.unblock()
 		case e.Kind.hasAttempts():
 			e.State = stepReady
@@ -148,17 +153,18 @@ func (s *state) interrupt(self *banyan.Self, why interruption, selected func(wai
 	return nil
 }
 
-// unblock gives new attempts to the selected blocked steps. It goes through waits, because the entries may not fit into
-// one commit.
-func (s *state) unblock(selected func(entry) bool) {
+// unblock gives new attempts to the blocked steps, for a retry or a cancellation. Only a retry applies to those that are
+// held. It goes through waits, because the entries may not fit into one commit.
+func (s *state) unblock(cause action) {
+	retried := cause == actionRetry
 	waiting := map[string]bool{}
 	for _, w := range s.Waits {
 		waiting[w.Name] = true
 	}
 	at := now()
 	for _, e := range s.Steps.All() {
-		if e.State == stepBlocked && e.Kind.hasAttempts() && len(e.Settled) == 0 && !waiting[e.Name] && selected(e) {
-			s.Waits = append(s.Waits, wait{Name: e.Name, To: e.To, Kind: e.Kind, Due: at})
+		if e.State == stepBlocked && e.Kind.hasAttempts() && len(e.Settled) == 0 && !waiting[e.Name] && (retried || !e.Held) {
+			s.Waits = append(s.Waits, wait{Name: e.Name, To: e.To, Kind: e.Kind, Due: at, Retried: retried})
 		}
 	}
 	s.endDueWaits(func(w wait) bool { return w.Kind.hasAttempts() && w.isDue(at) })

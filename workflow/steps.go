@@ -12,20 +12,20 @@ import (
 )
 
 // Step runs f at least once, and stores its result. Pass [StepID] to other systems as an idempotency key. An error or a
-// panic is retried as for a job: see [MaxAttempts], place.Permanent and place.RetryAfter. The last error is stored and
-// returned; errors.Is recognizes those of banyan.RegisterError and service.Error.
+// panic is retried as for a job: see [MaxAttempts], [Deadline], place.Permanent and place.NotNow. The last error is
+// stored and returned; errors.Is recognizes those of banyan.RegisterError and service.Error.
 //
 // A step with an [Undo] does not return its last error if any attempt may have taken effect. The run is parked instead.
 func Step[I, O any](r *Run, name string, f func(context.Context, I) (O, error), input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindStep)
-	return activity[I, O]{f: f, input: input, policy: r.policy(opts)}.run(r, e)
+	return activity[I, O]{f: f, input: input, policy: r.policy(e, opts)}.run(r, e)
 }
 
 // Call is a [Step] that calls a saved entity or singleton, and takes effect once. Only temporary errors are retried.
 func Call[S, R any, Q banyan.Query[S, R]](r *Run, name string, to banyan.Dest[S], m Q, opts ...StepOption) (R, error) {
 	e := r.enter(name, kindCall)
 	call := func(ctx context.Context, m Q) (R, error) { return banyan.Call(ctx, to, m, place.Once(StepID(ctx))) }
-	return activity[Q, R]{to: addressOf(r, to), f: call, input: m, policy: r.policy(opts)}.run(r, e)
+	return activity[Q, R]{to: addressOf(r, to), f: call, input: m, policy: r.policy(e, opts)}.run(r, e)
 }
 
 func addressOf[S any](r *Run, to banyan.Dest[S]) string {
@@ -56,7 +56,7 @@ func Child[I, O any](r *Run, name string, w *Workflow[I, O], input I, opts ...St
 	registerUndo[I, O](r, &e, p.undo, input)
 	if e.State == stepNew {
 		if p != (policy{undo: p.undo}) {
-			r.fault("child %q has a timeout or a limit on retries: set them on its steps", e.Name)
+			r.fault("child %q has a timeout, a deadline or a limit on retries: set them on its steps", e.Name)
 		}
 		e.To = w.Of(r.x.id(e)).String()
 		e.Keep = w.keep

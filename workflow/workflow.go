@@ -91,8 +91,8 @@ func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 //
 // place.Concurrency, Limit, LimitBy, Rate, Grace, Role and Zone treat a step as they treat a job. The default
 // Concurrency is 256, and the function of LimitBy takes the workflow's input. place.JobTimeout, MaxAttempts and
-// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. [Define] panics on place.OnFailure
-// and place.Interruptible.
+// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. place.Deadline sets that of [Deadline], but not
+// for undos. [Define] panics on place.OnFailure and place.Interruptible.
 func Jobs(opts ...place.Option) Option { return Option{jobs: opts} }
 
 var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)

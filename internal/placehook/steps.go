@@ -21,6 +21,10 @@ type Steps interface {
 	Admit(ctx context.Context) (Slot, error)
 	// Decided reports the setback of a step, for alarms.
 	Decided(id string, s retry.Setback, d retry.Decision)
+	// UndoFailed raises an alarm for an undo that keeps failing, because days pass until it parks its run.
+	UndoFailed(id string, d retry.Decision)
+	// RestoredAt returns when the cluster was restored from a backup, in Unix microseconds, or 0.
+	RestoredAt() int64
 }
 
 // Slot is the place of one step within the limits of its job type.
@@ -35,8 +39,8 @@ type Slot interface {
 
 // StepOptions are the options of a job type that package workflow applies itself. Zero means not given.
 type StepOptions struct {
-	Timeout, RetryFor time.Duration
-	Attempts          int
+	Timeout, RetryFor, Deadline time.Duration
+	Attempts                    int
 
 	// These are the arguments of LimitBy. Key takes an encoded KeyArg.
 	Key    func(arg []byte) (string, error)

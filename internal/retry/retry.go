@@ -20,6 +20,8 @@ const (
 
 	// DefaultAttempts take about ten minutes.
 	DefaultAttempts = 20
+	// UndoAttempts take about three and a half days. A Period of that length would have pauses of up to an hour.
+	UndoAttempts = 5000
 
 	// MaxCrashes is the count at which work is given up.
 	MaxCrashes = len(crashWindows) + 1
@@ -34,8 +36,13 @@ type Policy struct {
 	Period   time.Duration // from the first failure
 }
 
-// OrDefault returns p, or DefaultAttempts if p has no limit.
-func (p Policy) OrDefault() Policy { return cmp.Or(p, Policy{Attempts: DefaultAttempts}) }
+// OrDefault returns p, with DefaultAttempts if it limits neither the attempts nor the period.
+func (p Policy) OrDefault() Policy {
+	if p.Attempts == 0 && p.Period == 0 {
+		p.Attempts = DefaultAttempts
+	}
+	return p
+}
 
 // History is what work stores about its attempts. Times are Unix microseconds, or 0 for none.
 type History struct {
@@ -51,13 +58,23 @@ type Setback struct {
 	Permanent bool
 	// After, if it is not 0, is the least time until the next attempt. The attempt is then not a failure.
 	After time.Duration
-	// Asked says that After is from the work's own RetryAfter, and not from an error that it has passed on.
+	// Asked says that After is from the work's own RetryAfter or NotNow, and not from an error that it has passed on.
 	Asked bool
 	// Blocked says that the work waits for something that may take days: a full queue, an index, or with OtherBuild a
 	// deploy. After is set.
 	Blocked, OtherBuild bool
-	Crashed             bool
+	// NotNow says that the work has asked to be Blocked for just After. Full says that a full queue blocks it.
+	NotNow, Full bool
+	Crashed      bool
+	// Final says that the attempt has had a final answer, or has not reached its function. Any other is in doubt.
+	Final bool
 }
+
+// Polls reports whether the work has asked for another round.
+func (s Setback) Polls() bool { return s.Asked && !s.Blocked }
+
+// Waits reports whether the same round is retried without a limit.
+func (s Setback) Waits() bool { return s.After > 0 && !s.Polls() }
 
 // Crash is the setback of an attempt during which its node died. Its text is that of work that is given up for it.
 var Crash = Setback{
@@ -86,6 +103,9 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 	switch {
 	case s.Crashed && h.Crashes < MaxCrashes:
 		return Decision{History: h, Wait: crashPause(id, h.Crashes)}
+	case s.NotNow:
+		h.BlockedSince = cmp.Or(h.BlockedSince, now.UnixMicro())
+		return Decision{History: h, Wait: s.After}
 	case s.Blocked:
 		// A tenth of the time so far adds little delay, and keeps a long wait cheap.
 		h.BlockedSince = cmp.Or(h.BlockedSince, now.UnixMicro())

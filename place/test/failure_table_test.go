@@ -36,12 +36,18 @@ func readFailureTable(t *testing.T) map[string]meaning {
 	for row := range strings.Lines(text) {
 		cells := strings.Split(row, "|")
 		for i := range cells {
-			cells[i] = strings.Trim(cells[i], " `")
+			cells[i] = strings.ReplaceAll(strings.TrimSpace(cells[i]), "`", "")
 		}
 		table[cells[1]] = meaning{cells[2], cells[3], cells[4], cells[5]}
 	}
 	return table
 }
+
+// These cells depend on who has returned the error, and on its layers.
+const (
+	withoutNotNow = "unless NotNow wraps it"
+	ofCallee      = "if a callee returned it"
+)
 
 // around applies the rules below the table.
 func (outer meaning) around(m meaning) meaning {
@@ -52,8 +58,11 @@ func (outer meaning) around(m meaning) meaning {
 	if outer.stored == "no" {
 		m.stored = "no"
 	}
-	if outer.doubt == "yes" {
+	switch {
+	case outer.doubt == "yes":
 		m.doubt = "yes"
+	case outer.doubt == ofCallee && m.doubt != "yes":
+		m.doubt = ofCallee
 	}
 	if outer.next != "backoff" {
 		m.next = cmp.Or(outer.next, m.next)
@@ -113,6 +122,7 @@ var errorLayers = map[string]func(error) error{
 	"place.Temporary":  place.Temporary,
 	"place.Permanent":  place.Permanent,
 	"place.RetryAfter": func(err error) error { return place.RetryAfter(err, time.Minute) },
+	"place.NotNow":     func(err error) error { return place.NotNow(err, time.Minute) },
 	"service.Error":    func(err error) error { return fmt.Errorf("%w: %w", errBadCoupon, err) },
 }
 
@@ -135,11 +145,11 @@ func failureCases(table map[string]meaning) (cases []*failureCase) {
 			for _, callee := range []string{"", "local", "remote"} {
 				fc := &failureCase{name: fmt.Sprint(cause, layers, callee), cause: cause, layers: layers, callee: callee, want: table[cause]}
 				fc.runs = map[string]*atomic.Int32{"job": {}, "post": {}, "reminder": {}, "consumer": {}, "step": {}, "call": {}}
-				if fc.want.doubt == "if a callee made it" && callee != "" {
-					fc.want.doubt = "yes"
-				}
 				for _, layer := range layers {
 					fc.want = table[layer].around(fc.want)
+				}
+				if fc.want.doubt == withoutNotNow || fc.want.doubt == ofCallee && callee != "" {
+					fc.want.doubt = "yes"
 				}
 				cases = append(cases, fc)
 			}
@@ -177,9 +187,45 @@ func (fc *failureCase) checkRuns(t *testing.T, byNext map[string]int32) {
 	}
 }
 
+// setErrors builds the error of each case.
+func setErrors(t *testing.T, c *servicetest.Cluster, cases []*failureCase) {
+	c.Move(funds, "a", 0)
+	c.Move(savedFunds, "a", 1)
+	expired, cancel := context.WithTimeout(c.On(0), 0)
+	defer cancel()
+	_, undelivered := banyan.Call(expired, funds.Of("a"), readFund{})
+	causes := map[string]error{
+		"A plain error":                  errors.New("declined"),
+		"service.Error":                  errBadCoupon,
+		"A network error":                &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET},
+		"A timeout":                      context.DeadlineExceeded,
+		"banyan.ErrReplyLost":            banyan.ErrReplyLost,
+		"A call that was not delivered":  undelivered,
+		"A call that was not understood": notUnderstood(t, c.On(0)),
+		"place.ErrOutboxFull":            place.ErrOutboxFull,
+	}
+	for _, fc := range cases {
+		fc.err = causes[fc.cause]
+		if fc.err == nil {
+			t.Fatalf("the test has no error for the row %q", fc.cause)
+		}
+		for _, layer := range fc.layers {
+			fc.err = errorLayers[layer](fc.err)
+		}
+	}
+}
+
 func TestFailureTable(t *testing.T) {
 	needs.Time(t)
+	t.Run("each sort of work", checkEachSortOfWork)
+	t.Run("calls and cancellations", checkCallsAndCancellations)
+}
+
+func checkEachSortOfWork(t *testing.T) {
 	cases := failureCases(readFailureTable(t))
+	if want := 8 * 26 * 3; len(cases) != want { // causes, stacks of layers, and callees
+		t.Fatalf("got %d cases, want %d", len(cases), want)
+	}
 	twice := place.MaxAttempts(2)
 	log := place.Log[int]("cases")
 	owners := place.Entities("owner", zeroState[fund], place.Transactional(), place.Shards(1), twice, log)
@@ -196,30 +242,9 @@ func TestFailureTable(t *testing.T) {
 		}))
 	}
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
-		c.Move(funds, "a", 0)
-		c.Move(savedFunds, "a", 1)
 		ctx := c.On(0)
-		expired, cancel := context.WithTimeout(ctx, 0)
-		defer cancel()
-		_, undelivered := banyan.Call(expired, funds.Of("a"), readFund{})
-		causes := map[string]error{
-			"A plain error":                  errors.New("declined"),
-			"service.Error":                  errBadCoupon,
-			"A network error":                &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET},
-			"A timeout":                      context.DeadlineExceeded,
-			"banyan.ErrReplyLost":            banyan.ErrReplyLost,
-			"A call that was not delivered":  undelivered,
-			"A call that was not understood": notUnderstood(t, ctx),
-			"place.ErrOutboxFull":            place.ErrOutboxFull,
-		}
-		if want := len(causes) * 17 * 3; len(cases) != want {
-			t.Fatalf("got %d cases, want %d", len(cases), want)
-		}
+		setErrors(t, c, cases)
 		for _, fc := range cases {
-			fc.err = causes[fc.cause]
-			for _, layer := range fc.layers {
-				fc.err = errorLayers[layer](fc.err)
-			}
 			fail := newPostedTurn(func(*fund, *banyan.Self) error {
 				fc.runs["call"].Add(1)
 				return fc.err

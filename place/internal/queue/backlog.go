@@ -87,7 +87,8 @@ type queueState struct {
 	cutShort bool // the budget has kept a lane below the concurrency of its type
 	reading  bool // a page of a lap
 
-	retries dueTimes // of the jobs that wait for a retry
+	retries dueTimes // of the jobs that have failed, and wait for a retry
+	blocked dueTimes // of those that wait for something else
 }
 
 // queue returns the state of a queue. With mu held.

@@ -34,7 +34,7 @@ func (c *Outbox) Jobs(add func(job string, waiting, running int)) {
 	defer c.mu.Unlock()
 	for id, q := range c.queues {
 		if id.Job != "" {
-			add(id.Job, q.due(), 0)
+			add(id.Job, q.due()+c.countBlocked(q), 0)
 		}
 	}
 	for p := range c.runs {
@@ -79,7 +79,8 @@ func (c *Outbox) Ranges(name string, waiting, delayed bool) (starts []store.Key)
 			starts = append(starts, q.id.First())
 		}
 	}
-	if delayed && c.due != 0 {
+	blocked := waiting && slices.ContainsFunc(queues, func(q *queueState) bool { return c.countBlocked(q) > 0 })
+	if (delayed || blocked) && c.due != 0 {
 		starts = append(starts, store.DelayedFrom(1))
 	}
 	return starts

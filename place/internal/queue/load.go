@@ -73,6 +73,7 @@ func (c *Outbox) loadPage(from store.Key, limit int) (next store.Key, _ error) {
 		case c.queue(item.Queue()).keepsInherited(item.Item):
 			c.left[item.Row] = c.newParcel(item, false)
 		default:
+			item.Doubt = store.InDoubt // it may have been running, and will no longer count as inherited
 			rows = append(rows, item.Row)
 			spills = append(spills, item.InBacklog(item.Seq()))
 		}

@@ -39,16 +39,26 @@ func (h *dueTimes) expire(now int64) {
 	}
 }
 
-// countRetry counts a job until it is due, unless it has only asked to run later and never failed. With mu held.
+// countRetry counts a job until it is due, unless it only polls and has never failed. With mu held.
 func (c *Outbox) countRetry(job store.Item) {
-	if job.Attempts == 0 {
+	if job.Attempts == 0 && job.BlockedSince == 0 {
 		return
 	}
 	q := c.queue(job.Queue())
-	q.retries.expire(c.cfg.Clock.Now().UnixMicro())
-	if len(q.retries) < maxRetrying {
-		heap.Push(&q.retries, job.Due)
+	times := &q.retries
+	if job.BlockedSince != 0 {
+		times = &q.blocked
 	}
+	times.expire(c.cfg.Clock.Now().UnixMicro())
+	if len(*times) < maxRetrying {
+		heap.Push(times, job.Due)
+	}
+}
+
+// countBlocked returns the number of jobs in a queue that wait, and are not due. With mu held.
+func (c *Outbox) countBlocked(q *queueState) int {
+	q.blocked.expire(c.cfg.Clock.Now().UnixMicro())
+	return len(q.blocked)
 }
 
 // Retrying calls add, with the lock held, with numbers whose sums are the jobs of each type that wait for a retry.

@@ -66,15 +66,15 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 				`Check "banyan logs" and "banyan node ls".`})
 	}
 	if o.Failing > 0 {
-		text := fmt.Sprintf("%d posts, jobs or reminders have", o.Failing)
+		text := fmt.Sprintf("%d posts, jobs, reminders or undos have", o.Failing)
 		if o.Failing == 1 {
-			text = "1 post, job or reminder has"
+			text = "1 post, job, reminder or undo has"
 		} else if o.Failing >= maxDeadCount {
 			text = "at least " + text
 		}
 		list = append(list, sysmon.Reading{Kind: workFailing, On: "outbox", Over: true, Text: text + " failed eight times or more",
-			Advice: `They are retried until they become dead letters. "banyan job pending" shows the errors of posts and jobs, ` +
-				`and "banyan logs" those of reminders. "banyan job pause" stops the attempts of a job type.`})
+			Advice: `They are retried until they are given up. "banyan job pending" shows the errors of posts and jobs, and ` +
+				`"banyan logs" those of reminders and undos. "banyan job pause" stops the attempts of a job type.`})
 	}
 	if o.OldestJob > maxJobWait {
 		list = append(list, sysmon.Reading{Kind: jobWaiting, On: "outbox", Over: true,

@@ -16,8 +16,8 @@ func TestOutboxReadings(t *testing.T) {
 		want  string
 	}{
 		{place.OutboxStats{Posts: 500, Jobs: 500, Failures: 9, Oldest: time.Minute, OldestJob: 30 * time.Minute}, ""},
-		{place.OutboxStats{Failing: 1}, "work keeps failing: 1 post, job or reminder has failed eight times or more"},
-		{place.OutboxStats{Failing: 1000}, "work keeps failing: at least 1000 posts, jobs or reminders have failed eight times or more"},
+		{place.OutboxStats{Failing: 1}, "work keeps failing: 1 post, job, reminder or undo has failed eight times or more"},
+		{place.OutboxStats{Failing: 1000}, "work keeps failing: at least 1000 posts, jobs, reminders or undos have failed eight times or more"},
 		{place.OutboxStats{Jobs: 7, OldestJob: 31 * time.Minute}, "job is waiting: a job has been waiting for 31m0s (7 pending on this node)"},
 		{place.OutboxStats{Paused: place.AllWork, Posts: 1, Oldest: time.Hour}, "work is paused: all jobs, posts, reminders and consumers are paused"},
 		{place.OutboxStats{DeadLetters: 1}, "dead letters: the cluster has 1 dead letter"},

@@ -48,7 +48,7 @@ func (all *gatewayClients) awaitWorker(ctx context.Context, worker etf.Atom) err
 	if !found && ctx.Err() != nil { // a short timeout must not make the retries frequent
 		pause = time.Second
 	}
-	return place.RetryAfter(fmt.Errorf("no connected Elixir node runs %s", moduleName(worker)), pause)
+	return place.NotNow(fmt.Errorf("no connected Elixir node runs %s", moduleName(worker)), pause)
 }
 
 func (all *gatewayClients) hasRunner(node *banyan.Node, worker etf.Atom) bool {

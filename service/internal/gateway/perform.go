@@ -60,7 +60,7 @@ func Perform(ctx context.Context, worker etf.Atom, args any) error {
 	outcome, err := inProcess(ctx, func(owner *banyan.Self) (jobOutcome, error) { return job.own(owner, runner) })
 	if errors.Is(err, errRunnerGone) {
 		clients.forgetRunner(runner)
-		return place.RetryAfter(err, 0) // the attempt has not begun, so it does not count
+		return place.NotNow(err, 0)
 	}
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", moduleName(job.Worker), runner.Node, err)

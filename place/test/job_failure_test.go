@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+var errCardDeclined = errors.New("the card was declined")
+
+func init() { banyan.RegisterError("test_card_declined", errCardDeclined) }
+
+// describeFailure returns what a program can learn from the error of OnFailure.
+func describeFailure(err error) string {
+	var facts []string
+	for _, known := range []struct {
+		fact  string
+		holds bool
+	}{
+		{"declined", errors.Is(err, errCardDeclined)},
+		{"coupon", errors.Is(err, errBadCoupon)},
+		{"late", errors.Is(err, context.DeadlineExceeded)},
+		{"maybe", place.Classify(err).Maybe},
+	} {
+		if known.holds {
+			facts = append(facts, known.fact)
+		}
+	}
+	return strings.Join(facts, " ")
+}
+
+// failureReports collects the calls of OnFailure by the argument of the job.
+type failureReports struct{ byJob sync.Map }
+
+type failureReport struct {
+	facts string
+	at    time.Time
+}
+
+func (r *failureReports) option() place.Option {
+	return place.OnFailure(func(job string, err error) creditCent {
+		r.byJob.Store(job, failureReport{describeFailure(err), time.Now()})
+		return creditCent{}
+	})
+}
+
+func (r *failureReports) expect(t *testing.T, job, facts string) (at time.Time) {
+	t.Helper()
+	stored, reported := r.byJob.Load(job)
+	got, _ := stored.(failureReport)
+	if !reported || got.facts != facts {
+		t.Errorf("%s: got the report %v with %q, want %q", job, reported, got.facts, facts)
+	}
+	return got.at
+}
+
+func TestOnFailureGetsTheRealError(t *testing.T) {
+	declined := place.Permanent(fmt.Errorf("bank: %w", errCardDeclined))
+	cases := map[string]struct {
+		errs []error
+		want string
+	}{
+		"declined":     {[]error{declined}, "declined"},
+		"bare":         {[]error{errCardDeclined, errCardDeclined}, "declined"},
+		"declared":     {[]error{place.Permanent(errBadCoupon)}, "coupon"},
+		"plain":        {[]error{errors.New("no"), errors.New("no")}, ""},
+		"timeout":      {[]error{errors.New("no"), context.DeadlineExceeded}, "late maybe"},
+		"earlier":      {[]error{context.DeadlineExceeded, declined}, "declined maybe"},
+		"throttled":    {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
+		"not cleared":  {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
+		"not hidden":   {[]error{place.NotNow(context.DeadlineExceeded, time.Second), declined}, "declined maybe"},
+		"polled":       {[]error{place.RetryAfter(errors.New("pending"), time.Second), declined}, "declined maybe"},
+		"waited":       {[]error{registry.ErrOffline, declined}, "declined maybe"},
+		"slow":         {[]error{nil, declined}, "declined maybe"},
+		"large":        {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, ""},
+		"unregistered": {[]error{place.Permanent(place.Temporary(errors.New("no")))}, "maybe"},
+	}
+	attempts := map[string]*atomic.Int32{}
+	for _, where := range []string{"here/", "worker/"} {
+		for name := range cases {
+			attempts[where+name] = new(atomic.Int32)
+		}
+	}
+	run := func(ctx context.Context, job string) error {
+		_, name, _ := strings.Cut(job, "/")
+		err := cases[name].errs[attempts[job].Add(1)-1]
+		if err == nil { // it hides its timeout
+			<-ctx.Done()
+			return errors.New("no answer")
+		}
+		return err
+	}
+	var reports failureReports
+	here := place.Jobs("here", run, place.MaxAttempts(2), reports.option())
+	onWorker := place.Jobs("worker", run, place.MaxAttempts(2), reports.option(), place.Role("worker"))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		c.AddWithRoles("worker")
+		c.Pass(time.Minute)
+		c.Move(funds, "a", 0)
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) (err error) {
+			for name := range cases {
+				err = errors.Join(err, here.Add(self, "here/"+name), onWorker.Add(self, "worker/"+name))
+			}
+			return err
+		})
+		c.Pass(2 * time.Minute)
+		for name, fc := range cases {
+			reports.expect(t, "here/"+name, fc.want)
+			reports.expect(t, "worker/"+name, fc.want)
+		}
+	}, funds, here, onWorker, servicetest.FewShards())
+}
+
+func TestOnFailureHasTheDoubtOfACrash(t *testing.T) {
+	var began chan banyan.Atom
+	var attempts atomic.Int32
+	var reports failureReports
+	charge := place.Jobs("charge", func(ctx context.Context, _ string) error {
+		if attempts.Add(1) > 1 {
+			return place.Permanent(errCardDeclined)
+		}
+		began <- banyan.NodeOf(ctx).Name()
+		<-ctx.Done()
+		return ctx.Err()
+	}, reports.option())
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		began = make(chan banyan.Atom, 1)
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return charge.Add(self, "a") })
+		c.Kill(c.Number(<-began))
+		c.Pass(2 * time.Minute)
+		reports.expect(t, "a", "declined maybe")
+	}, funds, charge, servicetest.FewShards())
+}
+
+func TestDeadlineEndsAJobWhateverItWaitsFor(t *testing.T) {
+	var reports failureReports
+	var lastStart atomic.Int64
+	declare := func(name string, run func(context.Context) error, opts ...place.Option) *place.Job[string] {
+		return place.Jobs(name, func(ctx context.Context, _ string) error {
+			lastStart.Store(time.Now().UnixNano())
+			return run(ctx)
+		}, append(opts, place.Deadline(time.Minute), place.JobTimeout(time.Hour), reports.option())...)
+	}
+	returns := func(err error) func(context.Context) error { return func(context.Context) error { return err } }
+	hangs := func(ctx context.Context) error {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	cases := []struct {
+		job   *place.Job[string]
+		ahead int // jobs that come first
+		want  string
+	}{
+		{declare("offline", returns(registry.ErrOffline)), 0, "late maybe"},
+		{declare("throttled", returns(place.NotNow(errRateLimit, time.Hour))), 0, "late"},
+		{declare("polls", returns(place.RetryAfter(errors.New("pending"), time.Hour))), 0, "late maybe"},
+		{declare("fails", returns(errors.New("no"))), 0, "late"},
+		{declare("hangs", hangs), 0, "late maybe"},
+		{declare("paused", returns(nil)), 0, "late"},
+		{declare("no worker", returns(nil), place.Role("worker")), 0, "late"},
+		{declare("rate", returns(nil), place.Rate(1, time.Hour)), 2, "late"},
+		{declare("backlog", returns(nil), place.Rate(1, time.Hour)), 600, "late"},
+	}
+	declared := []place.Placed{funds, servicetest.FewShards()}
+	for _, dc := range cases {
+		declared = append(declared, dc.job)
+	}
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), "paused"))
+		c.Pass(time.Minute)
+		began := time.Now()
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) (err error) {
+			for i, dc := range cases {
+				for range dc.ahead {
+					err = errors.Join(err, dc.job.Add(self, "ahead"))
+				}
+				err = errors.Join(err, dc.job.Add(self, fmt.Sprint(i)))
+			}
+			return err
+		})
+		c.Pass(5 * time.Minute)
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), "paused"))
+		c.Pass(2 * time.Hour)
+		for i, dc := range cases {
+			if after := reports.expect(t, fmt.Sprint(i), dc.want).Sub(began); after < time.Minute || after > 65*time.Second {
+				t.Errorf("job %d was given up after %v, want a minute", i, after)
+			}
+		}
+		if after := time.Unix(0, lastStart.Load()).Sub(began); after > time.Minute {
+			t.Errorf("an attempt started after %v", after)
+		}
+	}, declared...)
+}
+
+func TestDeadlineCountsFromWhenAJobIsDue(t *testing.T) {
+	var opened events
+	var online atomic.Bool
+	open := place.Jobs("open", func(_ context.Context, door string) error {
+		if !online.Load() {
+			return registry.ErrOffline
+		}
+		opened.add(door)
+		return nil
+	}, place.Deadline(time.Minute))
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		must(t, open.Enqueue(c.On(0), "front"))
+		must(t, open.Enqueue(c.On(0), "back", place.After(15*time.Minute)))
+		c.Pass(30 * time.Second)
+		must(t, c.Restart(0))
+		must(t, c.Restart(1))
+		c.Pass(12 * time.Minute)
+		online.Store(true)
+		c.Pass(10 * time.Minute)
+		opened.expect(t, "back")
+
+		letters := allDeadLetters(t, c)
+		if !slices.EqualFunc(letters, []string{"the deadline has passed; the last error was: the client is not connected"},
+			func(l place.DeadLetter, want string) bool { return l.Error == want }) {
+			t.Fatalf("got the dead letters %+v, want one for the deadline", letters)
+		}
+		must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letters[0].ID))
+		c.Pass(time.Minute)
+		opened.expect(t, "back", "front")
+	}, open, servicetest.FewShards())
+}

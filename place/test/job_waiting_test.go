@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// creditCent adds a cent to a fund.
+type creditCent struct{ At time.Time }
+
+func (creditCent) Cast(f *fund, _ *banyan.Self) error {
+	f.Cents++
+	return nil
+}
+
+func init() { banyan.RegisterCast[creditCent]("%test_credit_cent") }
+
+func expectCents(t *testing.T, ctx context.Context, key string, want int) {
+	t.Helper()
+	got := 0
+	f, found, err := funds.Peek(ctx, key)
+	if found {
+		got = f.Cents
+	}
+	if err != nil || got != want {
+		t.Errorf("%s: got %d cents, %v, want %d", key, got, err, want)
+	}
+}
+
+// jobCounts returns the statistics of a job type, and its work with the state waiting, on all of two nodes.
+func jobCounts(t *testing.T, c *servicetest.Cluster, name string) (sum place.JobStats, waiting []place.Work) {
+	t.Helper()
+	for node := range 2 {
+		types, err := nodeOf(c, node).Jobs(c.On(node))
+		must(t, err)
+		for _, j := range types {
+			if j.Name == name {
+				sum.Waiting += j.Waiting
+				sum.Retrying += j.Retrying
+			}
+		}
+		work, _, err := nodeOf(c, node).Work(c.On(node), place.WorkFilter{Name: name, State: place.WorkWaiting}, 0)
+		must(t, err)
+		waiting = append(waiting, work...)
+	}
+	return sum, waiting
+}
+
+func allDeadLetters(t *testing.T, c *servicetest.Cluster) (list []place.DeadLetter) {
+	t.Helper()
+	for letter, err := range nodeOf(c, 0).DeadLetters(c.On(0)) {
+		must(t, err)
+		list = append(list, letter)
+	}
+	return list
+}
+
+func TestWaitingDoesNotMultiplyEffects(t *testing.T) {
+	later := newPostedTurn(func(*fund, *banyan.Self) error { return place.RetryAfter(errors.New("busy"), time.Minute) })
+	waits := map[string]func(context.Context) error{
+		"offline": func(context.Context) error { return registry.ErrOffline },
+		"full":    func(context.Context) error { return place.ErrOutboxFull },
+		"build":   func(context.Context) error { return banyan.ErrNotUnderstood },
+		"not now": func(context.Context) error { return place.NotNow(errors.New("429"), time.Minute) },
+		"passed on": func(ctx context.Context) error {
+			_, err := banyan.Call(ctx, funds.Of("busy"), handle[fund]{later.ID})
+			return err
+		},
+	}
+	const ping workflow.Signal[int] = "ping"
+	listener := workflow.Define("listener", func(r *workflow.Run, key string) (int, error) {
+		for i := 0; ; i++ {
+			round := r.Scope(fmt.Sprint(i))
+			if _, err := workflow.Await(round, ping, 0); err != nil {
+				return 0, err
+			}
+			if _, err := workflow.Call(round, "count", funds.Of(key), deposit{Cents: 1}); err != nil {
+				return 0, err
+			}
+		}
+	})
+	count := place.Jobs("count", func(ctx context.Context, key string) error {
+		return place.Post(ctx, funds.Of(key), creditCent{})
+	})
+	var online atomic.Bool
+	// Each of these four effects adds a cent.
+	notify := func(ctx context.Context, key string) error {
+		err := errors.Join(
+			place.Post(ctx, funds.Of(key), creditCent{}),
+			count.Enqueue(ctx, key),
+			count.Cancel(ctx, key),
+			count.Enqueue(ctx, key, place.Named(key), place.After(time.Minute)),
+			listener.Start(ctx, key, key),
+			ping.Send(ctx, listener.Of(key), 1))
+		if _, wait, _ := strings.Cut(key, "/"); err == nil && !online.Load() {
+			return waits[wait](ctx)
+		}
+		return err
+	}
+	job := place.Jobs("notify", notify, place.MaxAttempts(1))
+	flow := workflow.Define("notify", func(r *workflow.Run, key string) (bool, error) {
+		step := func(ctx context.Context, key string) (bool, error) { return true, notify(ctx, key) }
+		return workflow.Step(r, "notify", step, key, workflow.MaxAttempts(1))
+	})
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		var keys []string
+		for wait := range waits {
+			must(t, job.Enqueue(c.On(0), "job/"+wait))
+			must(t, flow.Start(c.On(0), wait, "step/"+wait))
+			keys = append(keys, "job/"+wait, "step/"+wait)
+		}
+		c.Pass(10 * time.Minute)
+		must(t, c.Restart(1))
+		c.Pass(50*time.Minute + 500*time.Millisecond)
+		for _, key := range keys {
+			expectCents(t, c.On(0), key, 4)
+		}
+		if stats, listed := jobCounts(t, c, "notify"); stats.Waiting != len(waits) || stats.Retrying != 0 || len(listed) != len(waits) {
+			t.Errorf("got %+v and the list %+v, want %d waiting jobs", stats, listed, len(waits))
+		}
+
+		online.Store(true)
+		c.Pass(2 * time.Minute)
+		for _, key := range keys {
+			expectCents(t, c.On(0), key, 4)
+		}
+		for wait := range waits {
+			if info, err := flow.Of(wait).Get(c.On(0)); err != nil || info.Status != workflow.Completed {
+				t.Errorf("got %+v, %v, want a completed run", info, err)
+			}
+		}
+		if stats, listed := jobCounts(t, c, "notify"); stats.Waiting+len(listed)+len(allDeadLetters(t, c)) != 0 {
+			t.Errorf("got %+v, %+v and the dead letters %+v, want nothing", stats, listed, allDeadLetters(t, c))
+		}
+	}, funds, count, job, flow, listener, servicetest.FewShards())
+}
+
+// An effect that the next attempt cannot skip happens no more often than MaxAttempts allows.
+func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
+	var database *db.DB
+	effects := map[string]func(ctx context.Context, key string) error{
+		"time": func(ctx context.Context, key string) error {
+			return place.Post(ctx, funds.Of(key), creditCent{time.Now()})
+		},
+		"call": func(ctx context.Context, key string) error {
+			_, err := banyan.Call(ctx, funds.Of(key), deposit{Cents: 1})
+			return err
+		},
+		"transaction": func(ctx context.Context, key string) error {
+			return database.Update(ctx, func(tx *db.Tx) error { return place.PostTx(tx, funds.Of(key), creditCent{}) })
+		},
+		"saved": func(ctx context.Context, key string) error {
+			if _, err := banyan.Call(ctx, savedFunds.Of(key), deposit{Cents: 1}); err != nil {
+				return err
+			}
+			return place.Post(ctx, funds.Of(key), creditCent{})
+		},
+	}
+	run := func(ctx context.Context, key string) error {
+		_, effect, _ := strings.Cut(key, "/")
+		if err := effects[effect](ctx, key); err != nil {
+			return err
+		}
+		return registry.ErrOffline
+	}
+	once := place.Jobs("once", run, place.MaxAttempts(1))
+	thrice := place.Jobs("thrice", run, place.MaxAttempts(3))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		database = c.Service(0).DB
+		for effect := range effects {
+			must(t, once.Enqueue(c.On(0), "once/"+effect))
+			must(t, thrice.Enqueue(c.On(0), "thrice/"+effect))
+		}
+		c.Pass(time.Hour)
+		for _, effect := range []string{"time", "call", "transaction"} {
+			expectCents(t, c.On(0), "once/"+effect, 1)
+			expectCents(t, c.On(0), "thrice/"+effect, 3)
+		}
+		expectCents(t, c.On(0), "thrice/saved", 1)
+		letters := allDeadLetters(t, c)
+		unexplained := func(l place.DeadLetter) bool {
+			return !strings.Contains(l.Error, "this counts as a failure") && !strings.Contains(l.Error, "add the same work in each attempt")
+		}
+		if len(letters) != 2*len(effects) || slices.ContainsFunc(letters, unexplained) {
+			t.Errorf("got the dead letters %+v, want %d with their reasons", letters, 2*len(effects))
+		}
+	}, funds, savedFunds, once, thrice, servicetest.FewShards())
+}
+
+func TestWaitingReminderIsListed(t *testing.T) {
+	var online atomic.Bool
+	ring := newPostedTurn(func(*fund, *banyan.Self) error {
+		if online.Load() {
+			return nil
+		}
+		return registry.ErrOffline
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		expect := func(want int) {
+			t.Helper()
+			work, _, err := nodeOf(c, 0).Work(c.On(0), place.WorkFilter{State: place.WorkWaiting}, 0)
+			must(t, err)
+			if posts := c.Service(0).Placer.Outbox().Posts; posts != want || len(work) != want || want > 0 && work[0].Named != "ring" {
+				t.Errorf("got %d posts and the list %+v, want %d", posts, work, want)
+			}
+		}
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return place.Remind(self, "ring", time.Now(), postedReminder{ring.ID}) })
+		c.Pass(time.Hour)
+		expect(1)
+		online.Store(true)
+		c.Pass(time.Minute + time.Second)
+		expect(0)
+	}, funds)
+}
+
+func TestNotNowKeepsIDs(t *testing.T) {
+	var ids, attempts events
+	charge := place.Jobs("charge", func(ctx context.Context, _ int) error {
+		ids.add(place.JobID(ctx))
+		return nil
+	})
+	var began time.Time
+	bill := place.Jobs("bill", func(ctx context.Context, cents int) error {
+		attempts.add(fmt.Sprint(place.Attempt(ctx), " at ", time.Since(began).Round(time.Minute)))
+		if _, err := banyan.Call(ctx, funds.Of("a"), deposit{}); err != nil {
+			return err
+		}
+		if err := charge.Enqueue(ctx, cents); err != nil || len(attempts.all()) > 2 {
+			return err
+		}
+		return place.NotNow(errors.New("429"), 20*time.Minute)
+	}, place.MaxAttempts(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		began = time.Now()
+		must(t, bill.Enqueue(c.On(0), 30))
+		c.Pass(time.Hour)
+		attempts.expect(t, "1 at 0s", "1 at 20m0s", "1 at 40m0s")
+		if got := ids.all(); len(got) != 1 {
+			t.Errorf("got the charges %q, want one", got)
+		}
+	}, funds, charge, bill, servicetest.FewShards())
+}
