@@ -92,6 +92,7 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 	if there, err := s.hasTables(ctx); err != nil || !there { // others would wait for ever
 		return errors.Join(fmt.Errorf("-restore %s: it has no tables: start without -restore", name), err)
 	}
-	logqueue.Of(s.Node).Info("backup restored", "file", name, "took", time.Since(began), "paused", paused)
+	logqueue.Of(s.Node).Info("backup restored", "file", name, "took", time.Since(began), "paused", paused,
+		"advice", `if the service has workflows, send the lost signals again, then run "banyan workflow accept-timeouts"`)
 	return nil
 }
