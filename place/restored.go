@@ -56,6 +56,37 @@ func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.R
 // RestoredAt returns when the cluster of an entity was restored from a backup, in Unix microseconds, or 0.
 func (internals) RestoredAt(self *banyan.Self) int64 { return activationOf(self).tenure.p.restored }
 
+// AcceptRestore stores that an operator accepts what the restore of the cluster may have lost. It returns RestoredAt,
+// and stores nothing if that is 0. ctx must carry a node that has called Start.
+func (internals) AcceptRestore(ctx context.Context) (restored int64, _ error) {
+	found, ok := placers.Load(banyan.NodeOf(ctx))
+	if !ok {
+		return 0, ErrNotStarted
+	}
+	p := found.(*Placer)
+	if p.restored == 0 {
+		return 0, nil
+	}
+	if err := p.store.AcceptRestore(ctx, p.restored); err != nil {
+		return 0, err
+	}
+	return p.restored, nil
+}
+
+// RestoreAccepted reports whether AcceptRestore has been called since the restore, on any node.
+func (internals) RestoreAccepted(self *banyan.Self) (bool, error) {
+	p := activationOf(self).tenure.p
+	var accepted bool
+	err := aside(self, func(ctx context.Context) (err error) {
+		accepted, err = p.store.RestoreAccepted(ctx, p.restored)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	return accepted, nil
+}
+
 // InStoredWork reports whether a job, step, post or reminder has caused the code of ctx, so that a restore repeats it.
 func (internals) InStoredWork(ctx context.Context) bool {
 	c, _ := turn.CauseOf(ctx).(*cause)

@@ -31,12 +31,26 @@ const (
 // patientDelays take about ten minutes.
 const patientDelays = retry.DefaultAttempts
 
+// acceptanceCheck is the pause of a wait that may have missed an operator's acceptance: because it could not read that,
+// or because it is only now being parked, so that RecheckParked may not find it.
+const acceptanceCheck = 30 * time.Second
+
 // delayTimeouts puts off those timeouts that are due at a time, and that a signal may have beaten.
 func (s *state) delayTimeouts(self *banyan.Self, at int64) {
+	isOverdue := func(w wait) bool { return w.isDue(at) && len(w.signals()) > 0 }
+	if !slices.ContainsFunc(s.Waits, isOverdue) {
+		return
+	}
+	// This read comes before that of the outboxes, because the operator sends the signals again before accepting.
+	unreadable := s.readAcceptance(self)
+	if unreadable != nil {
+		self.Logger().Warn("workflow timeout is delayed, because the acceptance of the restore cannot be read",
+			"run", place.Key(self), "error", unreadable)
+	}
 	mayArrive := sync.OnceValue(func() func(string) bool { return signalsInTransit(self) })
 	for i := range s.Waits {
 		w := &s.Waits[i]
-		if !w.isDue(at) || len(w.signals()) == 0 {
+		if !isOverdue(*w) {
 			continue
 		}
 		doubt := noDoubt
@@ -53,6 +67,9 @@ func (s *state) delayTimeouts(self *banyan.Self, at int64) {
 			}
 		case s.mayUndoForLostSignal(self):
 			pause = lastCheck
+			if unreadable != nil || !w.mayHaveLostSignal() {
+				pause = acceptanceCheck
+			}
 			doubt = signalLost
 		default:
 			continue
@@ -99,15 +116,37 @@ func (s *state) acceptTimeouts(self *banyan.Self) {
 	if s.Problem != "" { // that is all that the operator has seen
 		return
 	}
+	if slices.ContainsFunc(s.Waits, wait.mayHaveLostSignal) {
+		s.acceptRestore(self)
+	}
+	s.endDueWaits(func(w wait) bool { return w.Doubt == signalDelayed })
+}
+
+// readAcceptance calls acceptRestore if an operator has accepted the restore for all runs.
+func (s *state) readAcceptance(self *banyan.Self) error {
+	if !s.mayUndoForLostSignal(self) {
+		return nil
+	}
+	accepted, err := placeHooks.RestoreAccepted(self)
+	if err != nil || !accepted {
+		return err
+	}
+	s.acceptRestore(self)
+	return nil
+}
+
+// acceptRestore lets the present and later waits time out, until the next restore.
+func (s *state) acceptRestore(self *banyan.Self) {
+	s.Trusted = placeHooks.RestoredAt(self)
 	for i, w := range s.Waits {
-		if w.Doubt == signalLost { // one that has just been sent again may be in transit, so the timer decides
-			s.Trusted = placeHooks.RestoredAt(self)
+		if w.mayHaveLostSignal() { // one that has just been sent again may be in transit, so the timer decides
 			s.Waits[i].Doubt = noDoubt
 			s.Waits[i].Due = now()
 		}
 	}
-	s.endDueWaits(func(w wait) bool { return w.Doubt == signalDelayed })
 }
+
+func (w wait) mayHaveLostSignal() bool { return w.Doubt == signalLost }
 
 // problem returns Info.Problem.
 func (s *state) problem() string {
@@ -120,8 +159,10 @@ func (s *state) problem() string {
 
 func (w wait) problem() string {
 	cause := `its signal may be waiting in an outbox: see the alarms and "banyan job pending"`
-	if w.Doubt == signalLost {
+	forAll := ""
+	if w.mayHaveLostSignal() {
 		cause = "a restore of the cluster may have lost its signal: send that again"
+		forAll = `; "banyan workflow accept-timeouts" lets those of all runs time out`
 	}
-	return fmt.Sprintf("step %q is overdue, but %s, or retry the run to let the step time out", w.Name, cause)
+	return fmt.Sprintf("step %q is overdue, but %s, or retry the run to let the step time out%s", w.Name, cause, forAll)
 }

@@ -112,6 +112,9 @@ restored in that case.`,
 		} else if err == nil {
 			fmt.Fprintln(c.ErrOrStderr(), "restored the backup")
 		}
+		if err == nil {
+			fmt.Fprintln(c.ErrOrStderr(), acceptAdvice)
+		}
 		return err
 	})
 }

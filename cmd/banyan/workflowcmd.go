@@ -28,7 +28,7 @@ Exit codes: 0 success, 1 failed or already finished, 2 invalid usage, 3 no such 
 4 unreachable or timed out, 5 denied.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("workflow needs a subcommand: ls, get, retry, cancel, settle, abandon or delete")
+			return usage("workflow needs a subcommand: ls, get, retry, cancel, settle, abandon, delete or accept-timeouts")
 		},
 	}
 	c.AddCommand(runListCommand(), runGetCommand(), runActionCommand(workflowops.Retry, "retrying", &cobra.Command{
@@ -50,7 +50,7 @@ a parked run that you have dealt with by other means. It cannot be reversed, and
 		Short: "Delete finished runs",
 		Long: `Delete removes a finished run before it expires, so that its id can start another. Cancel or abandon an unfinished
 run first. It cannot be reversed, and needs --confirm.`,
-	}))
+	}), runAcceptCommand())
 	return strict(c)
 }
 

@@ -28,6 +28,9 @@ type Backend interface {
 	Get(ctx context.Context, run string) (Run, error)
 	Act(ctx context.Context, run string, do Action) error
 	Settle(ctx context.Context, s Settlement) error
+	// AcceptRestore and RecheckParked are the two parts of AcceptTimeouts. restored is in Unix microseconds.
+	AcceptRestore(ctx context.Context) (restored int64, _ error)
+	RecheckParked(ctx context.Context, cursor string) (Rechecked, error)
 }
 
 type server struct {

@@ -47,5 +47,6 @@ func parkedReadings(page *workflowops.Page) []sysmon.Reading {
 	return []sysmon.Reading{{Kind: runsParked, On: "workflows", Over: true,
 		Text: fmt.Sprintf("at least one run is parked; the newest is of the workflow %q", name),
 		Advice: `"banyan workflow ls --status parked" shows the causes. ` +
-			`Fix them or roll back the deploy, then run "banyan workflow retry". "cancel" compensates, and "settle" decides a step in doubt.`}}
+			`Fix them or roll back the deploy, then run "banyan workflow retry". "cancel" compensates, and "settle" decides a step in doubt. ` +
+			`After a restore, send the lost signals again, then run "banyan workflow accept-timeouts".`}}
 }

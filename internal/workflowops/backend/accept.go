@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backend
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// AcceptRestore implements workflowops.Backend.
+func (Runs) AcceptRestore(ctx context.Context) (restored int64, _ error) {
+	restored, err := friend.Of[place.Placer]().AcceptRestore(ctx)
+	if err == nil && restored == 0 {
+		return 0, workflowops.ErrNotRestored
+	}
+	return restored, translate(err)
+}
+
+// RecheckParked implements workflowops.Backend.
+func (Runs) RecheckParked(ctx context.Context, cursor string) (workflowops.Rechecked, error) {
+	results, next, err := friend.Of[workflow.Option]().RecheckParked(ctx, cursor)
+	page := workflowops.Rechecked{Next: next}
+	for _, failure := range results {
+		switch {
+		case failure == nil:
+			page.Continued++
+		case errors.Is(failure, banyan.ErrNotUnderstood):
+			page.Failed++
+			page.Cause = cmp.Or(page.Cause, "a run on a node of an older build, which stays parked until you update that node")
+		default:
+			page.Failed++
+			page.Cause = cmp.Or(page.Cause, failure.Error())
+		}
+	}
+	return page, translate(err)
+}
