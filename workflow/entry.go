@@ -287,7 +287,7 @@ func (e *entry) fail(s setback, how retry.Setback, next retry.Decision) {
 	}
 
 	// A callee refuses only after it has looked for the receipt of an earlier attempt. A Step gives no such proof.
-	if refused && !s.unsent {
+	if refused && !s.unsent && !verdict.InDoubt() {
 		e.Uncertain = false
 		if e.isUndo() {
 			e.Round++ // under the same id, the callee would repeat its refusal

@@ -77,7 +77,7 @@ func TestOnFailureGetsTheRealError(t *testing.T) {
 		"bare":         {[]error{errCardDeclined, errCardDeclined}, "declined"},
 		"declared":     {[]error{place.Permanent(errBadCoupon)}, "coupon"},
 		"plain":        {[]error{errors.New("no"), errors.New("no")}, ""},
-		"timeout":      {[]error{errors.New("no"), context.DeadlineExceeded}, "late maybe"},
+		"timeout":      {[]error{errors.New("no"), context.DeadlineExceeded}, "maybe"},
 		"earlier":      {[]error{context.DeadlineExceeded, declined}, "declined maybe"},
 		"throttled":    {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
 		"not cleared":  {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
