@@ -36,8 +36,8 @@
 //
 // Transactions are optimistic, so they cannot deadlock. The function passed to [DB.Update] sees its own writes. When it
 // returns nil, the writes commit unless a row or range that it read has changed, in which case it runs again. It must
-// therefore have no side effects; put those in [Tx.OnCommit]. [Add] increments a counter without reading it, so
-// concurrent increments do not conflict.
+// therefore have no side effects; put those in [Tx.OnCommit], and give [Tx.Context] to posts and jobs. [Add]
+// increments a counter without reading it, so concurrent increments do not conflict.
 //
 // # Read
 //

@@ -37,11 +37,18 @@ type Tx struct {
 	nested scope
 	undo   []overwritten // of the writes in nested
 
+	work      attemptWork
+	submitted bool // its function has succeeded, and its commit has begun
+
 	version uint64 // of what it has written, for after
 }
 
-// Context is the transaction's, with its deadline. An Update or View with it joins the transaction. Nothing else does:
-// calls, posts and jobs are repeated with each attempt.
+// Context is the transaction's, with its deadline. An Update or View with it, or with a context derived from it, joins
+// the transaction. A post, a job or a workflow command with it takes effect once, and only if the transaction commits;
+// any goroutine may add those. Calls and casts are repeated with each attempt.
+//
+// After the commit, as in [Tx.OnCommit], it is an ordinary context. After an attempt that has not committed, posts and
+// jobs with it fail with [ErrTxDone].
 func (tx *Tx) Context() context.Context {
 	return context.WithValue(cmp.Or(tx.nested.ctx, tx.ctx), txKey{}, tx)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/goid"
+	"github.com/banyan-go/banyan/internal/txwork"
 )
 
 // An Update with the context of a running transaction must not commit on its own: each retry of the outer one would
@@ -22,6 +23,7 @@ type txKey struct{}
 type scope struct {
 	ctx      context.Context
 	readOnly bool
+	nesting  *nesting
 }
 
 // overwritten undoes one write of a nested Update.
@@ -32,11 +34,25 @@ type overwritten struct {
 	existed bool
 }
 
-// run calls the function of a transaction.
+// run calls the function of a transaction, and writes the work that it has started.
 func (tx *Tx) run(fn func(*Tx) error) error {
 	tx.runner.Store(goid.ID())
-	defer tx.runner.Store(0)
-	return fn(tx)
+	tx.work.open()
+	returned := false
+	defer func() {
+		tx.runner.Store(0)
+		if !returned { // a panic, so nothing else reports the outcome
+			tx.work.close()
+			_ = tx.work.finish(txwork.RolledBack) // work that is dropped has no errors
+		}
+	}()
+	err := fn(tx)
+	tx.work.close()
+	if err == nil {
+		err = tx.work.write()
+	}
+	returned = true
+	return err
 }
 
 // enclosing returns the transaction that an Update or View with ctx joins, or nil.
@@ -66,10 +82,13 @@ func (tx *Tx) nest(inner scope, fn func(*Tx) error) error {
 	}
 	writes, callbacks, statements := len(tx.undo), len(tx.after), len(tx.statements)
 	succeeded := false
+	inner.nesting = &nesting{tx: tx, parent: outer.nesting}
+	inner.ctx = context.WithValue(inner.ctx, nestingKey{}, inner.nesting)
 	tx.nested = inner
 	defer func() { // also after a panic, from which the outer function may recover
 		tx.nested = outer
 		if !succeeded {
+			inner.nesting.failed.Store(true)
 			tx.undoFrom(writes)
 			tx.after = tx.after[:callbacks]
 			tx.statements = tx.statements[:statements]

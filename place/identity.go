@@ -55,9 +55,7 @@ func deriveID(parts ...string) string { return idEncoding.EncodeToString([]byte(
 type positions struct {
 	mu    sync.Mutex // a leaf
 	count map[sortKey]int32
-	// inTx counts what tx has added. A transaction may run again, so that counts only once it has committed.
-	tx   *db.Tx
-	inTx map[string]int
+	free  map[sortKey][]int32 // the positions below count that transactions have released, in order: see nextIn
 }
 
 // sortKey is a result of digestOf.
@@ -102,40 +100,17 @@ func (p *positions) giveBack(sort, id string) {
 	}
 }
 
-// nextIn is next for work that a transaction adds.
-func (p *positions) nextIn(tx *db.Tx, sort string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.tx != tx {
-		p.tx, p.inTx = tx, map[string]int{}
-	}
-	p.inTx[sort]++
-	position := int(p.count[keyOf(sort)]) + p.inTx[sort]
-	tx.OnCommit(func() { p.advanceTo(sort, position) })
-	return idAt(sort, position)
-}
-
-// advanceTo counts work that has committed. A nested transaction that failed has left a gap before its position.
-func (p *positions) advanceTo(sort string, position int) {
-	p.next(sort)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.count != nil {
-		p.count[keyOf(sort)] = max(p.count[keyOf(sort)], int32(position))
-	}
-}
-
 // unused reports whether no id has been given out.
 func (p *positions) unused() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return len(p.count) == 0 && p.tx == nil
+	return len(p.count) == 0
 }
 
 func (p *positions) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.count = nil
+	p.count, p.free = nil, nil
 }
 
 // root is what the ids of a cause's work derive from.
@@ -286,7 +261,7 @@ func (internals) DeriveID(ctx context.Context, name string) (string, error) {
 	if err := added.admit(ctx, sort); err != nil && !InTurn(ctx) {
 		return "", err
 	}
-	return added.next(sort), nil
+	return added.nextWith(ctx, sort)
 }
 
 // identifyDetached gives an id to a post or a job that does not commit with a turn. tx is its transaction, or nil.

@@ -100,7 +100,8 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 }
 
 // Enqueue adds a job from outside a handler, such as from an HTTP request, and returns when it is durable. In a
-// handler, use [Job.Add]. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add.
+// handler, use [Job.Add]. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add. With
+// the Context of a db.Tx, the job is added once, and only if that transaction commits.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, InTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
@@ -117,6 +118,11 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		item, err := newItem(ctx, "the job argument", j.d.name, reflect.ValueOf(&arg).Elem())
 		if err == nil && j.d.job.tenant != nil {
 			item.Tenant, err = j.d.job.tenant(item.Data)
+		}
+		if err == nil {
+			if joined, err := j.addWithTx(ctx, item, arg, combine(opts), inTurn, key); joined {
+				return err
+			}
 		}
 		if !inTurn {
 			return j.enqueueDetached(ctx, item, arg, combine(opts), err, key)
@@ -153,8 +159,11 @@ type addedJob[T any] struct {
 	Arg       T
 }
 
-// Cancel is [Cancel] for a job that Enqueue has added outside a turn.
+// Cancel is [Cancel] for a job that Enqueue has added outside a turn. It joins a transaction as Enqueue does.
 func (j *Job[T]) Cancel(ctx context.Context, name string) error {
+	if joined, err := j.cancelWithTx(ctx, name); joined {
+		return err
+	}
 	return j.sendToDesk(ctx, store.Item{}, Named(name), nil)
 }
 

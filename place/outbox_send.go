@@ -95,6 +95,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if err == nil {
 		c.p.step("after post", p.From)
 		c.p.office.delivered.Add(1)
+		c.p.office.reportHandled(&p.Item)
 		c.Remove(p)
 		return 0
 	}

@@ -28,6 +28,8 @@ import (
 // fails, so does the turn, even if the handler ignores the error. Anywhere else, and with self.Context(), the post is
 // not part of a turn, and Post returns when it is durable.
 //
+// With [db.Tx.Context], the post takes effect once, and only if that transaction commits.
+//
 // The receiver handles the message by its Cast method, which must be registered with banyan.RegisterCast. If that
 // returns an error or panics, its turn is rolled back and the post is retried with exponential backoff. Later posts of
 // the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
@@ -68,6 +70,9 @@ func (w *turnWork) refuseTurn(err error) {
 }
 
 func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) error {
+	if joined, err := postWithTx(ctx, to, m, opts); joined {
+		return err
+	}
 	receiver, item, err := newPost(ctx, to, m)
 	if tx := usersql.TxOf(ctx); tx != nil {
 		if err == nil {

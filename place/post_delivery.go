@@ -62,7 +62,13 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 	if a == nil {
 		return false, errInbox
 	}
-	return true, a.receive(m.Post, func() error {
+	message, err := unwrapOnce(m.Post.Name, m.Post.Fields, m.Post.Data)
+	if err != nil {
+		return false, err
+	}
+	m.Post.Name = message.Name
+	m.Post.Fields, m.Post.Data = message.Fields, message.Data
+	handle := func() error {
 		if m.Post.Reminder {
 			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})
 			if err != nil {
@@ -86,7 +92,8 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		}
 		return hooks.Handle(self, "post", reflect.ValueOf(note).Elem().Interface(), carry.Set(m.Post.Carried),
 			func() error { return note.Cast(state, self) })
-	})
+	}
+	return true, a.receive(m.Post, func() error { return a.calls.handleOnce(message.Stamp, handle) })
 }
 
 // receive runs the handler of a post, unless that has taken effect already.

@@ -47,9 +47,10 @@ func (r Ref) check() error {
 type command interface {
 	banyan.Query[*state, bool]
 	banyan.Note[*state]
+	sendInTx(ctx context.Context, to Ref, post place.PostOption, call []banyan.CallOption) error
 }
 
-// send posts a command in a turn, and otherwise calls it. The reply to a post counts as true.
+// send posts a command in a turn or a transaction, and otherwise calls it. The reply to a post counts as true.
 func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, call ...banyan.CallOption) (bool, error) {
 	if err := to.check(); err != nil {
 		return false, err
@@ -57,6 +58,9 @@ func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, ca
 	//lint:ignore SA1019 it is deprecated for users, not for this package
 	if place.InTurn(ctx) {
 		return true, place.Post(ctx, runs.Of(to.String()), m, post)
+	}
+	if placeHooks.InTx(ctx) {
+		return true, m.sendInTx(ctx, to, post, call)
 	}
 	return banyan.Call(ctx, runs.Of(to.String()), m, call...)
 }
@@ -76,6 +80,8 @@ func (r Ref) control(ctx context.Context, do action) error {
 //
 // In a turn, Cancel commits with it, and is kept for a run that has not been started. Otherwise its errors include
 // [ErrFinished] and [ErrNotFound]. After ErrNotFound it still applies to a start that a turn had already committed.
+//
+// With the Context of a db.Tx, Cancel, Retry and Abandon commit with the transaction, and do not return ErrNotFound.
 func (r Ref) Cancel(ctx context.Context) error { return r.control(ctx, actionCancel) }
 
 // Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has

@@ -21,7 +21,7 @@ type Signal[T any] string
 //
 // With the self of a saved process as ctx, it commits with the turn, and waits in that process's outbox while the run
 // has too many unread signals. Otherwise Send returns when it is durable, or [ErrFinished], or place.ErrOutboxFull for
-// too many signals, and opts may have an idempotency key.
+// too many signals, and opts may have an idempotency key. With the Context of a db.Tx, it commits with the transaction.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue("the signal", value)
 	if err != nil {

@@ -165,6 +165,7 @@ func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 
 // Start begins a run, unless one with this id exists; the input is then ignored. With the self of a saved process as
 // ctx, the start commits with the turn. Otherwise Start returns when it is durable. An id has 1 to 128 bytes of UTF-8.
+// With the Context of a db.Tx, the start commits with the transaction.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	run := w.Of(id)
 	data, err := encodeValue("the input", input)

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/txwork"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A transaction writes a job straight into the shard of its desk: see post_tx.go. Only a turn of the desk can change a
+// name or a receipt, so a job that needs either is posted to the desk.
+
+func init() { banyan.RegisterCast[postedJob](postedJobName) }
+
+const postedJobName = "%banyan_posted_job"
+
+// postedJob is an addJob as a post.
+type postedJob struct {
+	Add addJob
+	// These are the fields that addJob does not store.
+	Carried, ID, Instance string
+}
+
+func (m postedJob) Cast(d *desk, self *banyan.Self) error {
+	m.Add.Carried = m.Carried
+	m.Add.ID, m.Add.Instance = m.ID, m.Instance
+	_, err := m.Add.Call(d, self)
+	return err
+}
+
+// addWithTx reports false if the job is to be added now.
+func (j *Job[T]) addWithTx(ctx context.Context, item store.Item, arg T, o PostOption, inTurn bool, key []banyan.CallOption) (bool, error) {
+	if !inTx(ctx) || o.check() != nil {
+		return false, nil
+	}
+	office, err := j.officeOf(ctx)
+	if err != nil && (!inTurn || j.d.job.limited()) { // the caller fails in the same way
+		return false, nil
+	}
+	w := txWork{name: j.d.name, size: item.Size(), inTurn: inTurn}
+	if err == nil {
+		w.p = office.p
+	}
+	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
+		if keyAmong(key).ID == "" {
+			if _, err := identifyDetached(ctx, tx, &item, o.name, reflect.ValueOf(&arg).Elem()); err != nil {
+				return txwork.Work{}, err
+			}
+		}
+		ctx := placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+		return j.joinDesk(ctx, tx, office, item, o, key)
+	}
+	w.alone = func() (func(context.Context) error, error) {
+		var copied T
+		key := slices.Clone(key)
+		err := decodeItem(item.Data, reflect.ValueOf(&copied))
+		return func(ctx context.Context) error {
+			if a, _ := hooks.Sender(ctx).(*activation); inTurn && a != nil {
+				return a.work().enqueueItem("job", item, o, nil)
+			}
+			return j.enqueueDetached(ctx, item, copied, o, nil, key)
+		}, err
+	}
+	return j.joinJob(ctx, w)
+}
+
+// cancelWithTx reports false if the job is to be canceled now.
+func (t *jobType) cancelWithTx(ctx context.Context, name string) (bool, error) {
+	o := Named(name)
+	office, err := t.officeOf(ctx)
+	if err != nil || o.check() != nil || !inTx(ctx) {
+		return false, nil
+	}
+	w := txWork{p: office.p, name: t.d.name, size: store.Item{Named: name}.Size()}
+	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
+		// It has the id of a post, by which a rerun of a turn does not cancel a later job.
+		item := store.Item{To: deskKind, Key: t.d.name}
+		if _, err := identifyDetached(ctx, tx, &item, name, reflect.Value{}); err != nil {
+			return txwork.Work{}, err
+		}
+		return t.joinDesk(ctx, tx, office, store.Item{ID: item.ID, Instance: item.Instance}, o, nil)
+	}
+	w.alone = func() (func(context.Context) error, error) {
+		return func(ctx context.Context) error { return t.sendToDesk(ctx, store.Item{}, o, nil) }, nil
+	}
+	return t.joinJob(ctx, w)
+}
+
+func (t *jobType) joinJob(ctx context.Context, w txWork) (bool, error) {
+	joined, err := w.join(ctx)
+	if err != nil {
+		err = fmt.Errorf("place: job %q: %w", t.d.name, err)
+	}
+	return joined, err
+}
+
+// joinDesk is sendToDesk as a part of tx. The item has an id, unless it has a key.
+func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item store.Item, o PostOption, once []banyan.CallOption) (txwork.Work, error) {
+	to, err := t.deskFor(ctx, office, item, o, once).locate(ctx)
+	if err == nil {
+		err = to.checkRows("a job")
+	}
+	if err != nil {
+		return txwork.Work{}, err
+	}
+	key := keyAmong(once)
+	if !o.named && key.ID == "" && rerunnable(ctx) == nil {
+		item.From = to.name()
+		if err := o.applyTo(&item, to.p.clock); err != nil {
+			return txwork.Work{}, err
+		}
+		return txRow{to: to, item: item}.joinTo(ctx, tx)
+	}
+	add := newAddJob(item, o)
+	if key.ID != "" {
+		item.ID, item.Instance = keyedJobID(ctx, to, key.ID, add), newInstance()
+	}
+	data, err := codec.MarshalWithin(reflect.ValueOf(postedJob{add, item.Carried, item.ID, item.Instance}), wrapperLimit)
+	if err != nil {
+		return txwork.Work{}, asCodecError(err)
+	}
+	post := store.Item{ID: deriveID(item.ID, "posted"), Instance: item.Instance, To: deskKind, Key: to.key, Name: postedJobName, Data: data}
+	return txRow{to: to, item: post, awaited: o.named, query: reflect.ValueOf(add), key: key}.joinTo(ctx, tx)
+}
+
+// keyedJobID returns the id that a desk gives to the job of a call with a key: see onceTicket and turnWork.identify.
+func keyedJobID(ctx context.Context, desk target, key string, add addJob) string {
+	content, _ := codec.Content(placehook.ComparedValue(ctx, add), false)
+	root := digestOf(desk.name(), digestOf(key, string(content)), "")
+	return idAt(digestOf(root, "", "", add.Job, ""), 1)
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Two transactions that both commit may write the same post: for a repeated request with an idempotency key, or for a
+// turn that runs again. Such a post has the stamp of a call, and its receiver keeps the receipt that the call would get.
+//
+// The stamp wraps the message. A node of an earlier release then waits for another build, and does not ignore it.
+
+const oncePostName = "%banyan_once_post"
+
+// oncePost is the data of a post with a stamp.
+type oncePost struct {
+	Stamp  []byte
+	Name   string
+	Fields int
+	Data   []byte
+}
+
+// wrapperLimit is for a value that contains an encoded message or argument, whose size has been checked.
+var wrapperLimit = codec.Limit{Bytes: 2 * maxItem, What: "the message"}
+
+func wrapOnce(item *store.Item, stamp string) error {
+	data, err := codec.MarshalWithin(reflect.ValueOf(oncePost{[]byte(stamp), item.Name, item.Fields, item.Data}), wrapperLimit)
+	item.Name = oncePostName
+	item.Fields = 0
+	item.Data = data
+	return asCodecError(err)
+}
+
+// unwrapOnce returns the message of a post, and its stamp if it has one.
+func unwrapOnce(name string, fields int, data []byte) (m oncePost, err error) {
+	if name != oncePostName {
+		return oncePost{Name: name, Fields: fields, Data: data}, nil
+	}
+	err = decodeItem(data, reflect.ValueOf(&m))
+	return m, err
+}
+
+// keyAmong returns the idempotency key that a call with opts would have.
+func keyAmong(opts []banyan.CallOption) turn.Key {
+	for _, o := range opts {
+		if reflect.TypeOf(o) != reflect.TypeOf(hooks.Once(turn.Key{})) {
+			continue
+		}
+		if key := reflect.ValueOf(o).Convert(reflect.TypeFor[turn.Key]()).Interface().(turn.Key); key.ID != "" {
+			return key
+		}
+	}
+	return turn.Key{}
+}
+
+// HasKey reports whether opts have an idempotency key.
+func (internals) HasKey(opts []banyan.CallOption) bool { return keyAmong(opts).ID != "" }
+
+// rerunnable returns the cause of ctx if a rerun of its turn must not repeat work, as in atMostOnce.
+func rerunnable(ctx context.Context) *cause {
+	if c := liveCause(ctx); c != nil && c.a.asTarget().hasRows() {
+		return c
+	}
+	return nil
+}
+
+// ticket returns what makes a post take effect once, or nil if no other transaction can write it.
+func (r txRow) ticket(ctx context.Context) (*ticket, error) {
+	if r.key.ID == "" {
+		c := rerunnable(ctx)
+		if c == nil || r.item.To == "" {
+			return nil, nil
+		}
+		id := deriveID("transaction", r.item.ID, c.instance)
+		return &ticket{stamp: stamp{sort: stampDerived, id: id, ttl: time.Until(c.until)}}, nil
+	}
+	stamped, err := onceTicket(ctx, r.to, r.query.Interface(), r.key, time.Now().Add(store.Timeout))
+	if err != nil {
+		return nil, err
+	}
+	t := stamped.(*ticket)
+	if t.late { // its receipt may have expired
+		_, err := t.journal.Replay(new(bool))
+		return nil, t.End(err)
+	}
+	return t, nil
+}
+
+// handleOnce runs the handler of a post, unless a call or a post with its stamp has taken effect.
+func (l *callLedger) handleOnce(text []byte, handle func() error) error {
+	a := l.a
+	if len(text) == 0 {
+		return handle()
+	}
+	s, err := parseStamp(string(text))
+	if err != nil {
+		return fmt.Errorf("invalid stamp: %w", err)
+	}
+	switch found, err := l.receiptOf("", &s); {
+	case err != nil:
+		return err
+	case found.Outcome == nil:
+	case s.sort == stampOnce && !s.matches(fingerprint{found.Digest, found.Detail}):
+		return Permanent(s.mismatch())
+	default:
+		a.createsNothing()
+		a.machine.setEvent(false)
+		l.renew(&stampedCall{stamp: s}, found)
+		return nil
+	}
+	if err := handle(); err != nil || hooks.Taken(a.self) {
+		return err
+	}
+	if s.sort == stampOnce {
+		s.ttl = max(s.ttl, a.d.keepsReceipts())
+	}
+	reply := true // of each call that a post stands for
+	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Digest: s.digest,
+		Detail: s.storedDetail(), Outcome: encodeOutcome(&reply, nil)}
+	a.work().addReceipts(l.withCopy("", &s, receipt)...)
+	return nil
+}

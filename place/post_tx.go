@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/txwork"
+	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Work with the context of a db transaction takes effect once, and only if that commits:
+//
+//	the transaction                        the work
+//	has the self of a turn as its context  joins the turn after the commit, and so keeps its sender, order and id
+//	is an Update of the node's database    is a row of the commit
+//	is a View, or of another database      is stored on its own after the transaction has succeeded
+//
+// What would be a call outside a transaction becomes a post: see post_once.go and post_await.go.
+
+var dbHooks = friend.Of[db.DB]()
+
+// txWork is a post or a job that may have the context of a transaction.
+type txWork struct {
+	p      *Placer // nil on a client
+	name   string  // of the message or the job
+	size   int
+	inTurn bool
+	// asRow makes it a part of tx.
+	asRow func(tx *db.Tx) (txwork.Work, error)
+	// alone returns what stores it later. That must not use memory of the caller, who may change it meanwhile.
+	alone func() (func(context.Context) error, error)
+}
+
+// join reports false if the work is to be stored now, because ctx has no transaction that is running or has failed.
+func (w txWork) join(ctx context.Context) (joined bool, err error) {
+	var home *db.DB
+	if w.p != nil {
+		home = w.p.db
+	}
+	joined, err = dbHooks.Join(ctx, home, func(tx *db.Tx, writable bool) (txwork.Work, error) {
+		switch {
+		case !w.inTurn && ctx.Err() != nil:
+			return txwork.Work{}, ctx.Err()
+		case !w.inTurn && writable:
+			return w.asRow(tx)
+		case !w.inTurn && w.p != nil && dbHooks.IsUpdate(tx):
+			w.p.warnOfOtherDatabase(w.name)
+		}
+		send, err := w.alone()
+		return txwork.Work{Size: w.size, Finish: func(o txwork.Outcome) error { return w.finishAlone(ctx, o, send) }}, err
+	})
+	if err != nil && w.inTurn {
+		refuseTurnOf(ctx, err)
+	}
+	return joined, err
+}
+
+func refuseTurnOf(ctx context.Context, err error) {
+	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
+		a.work().refuseTurn(err)
+	}
+}
+
+func (w txWork) finishAlone(ctx context.Context, o txwork.Outcome, send func(context.Context) error) error {
+	switch o.State {
+	case txwork.RolledBack:
+		return nil
+	case txwork.Unknown:
+		err := fmt.Errorf("place: %q depends on a transaction: %w", w.name, db.ErrUnknown)
+		if w.inTurn {
+			refuseTurnOf(ctx, err)
+		}
+		return err
+	}
+	// The caller has typically canceled ctx by now, and can no longer take the work back.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), store.Timeout)
+	defer cancel()
+	again := w // a View may be inside an Update
+	again.alone = func() (func(context.Context) error, error) { return send, nil }
+	again.asRow = func(*db.Tx) (txwork.Work, error) {
+		return txwork.Work{Size: w.size, Finish: func(o txwork.Outcome) error { return w.finishAlone(ctx, o, send) }}, nil
+	}
+	if joined, err := again.join(ctx); joined {
+		return err
+	}
+	return send(ctx)
+}
+
+func (p *Placer) warnOfOtherDatabase(name string) {
+	if p.localMessages.add(localMessage{problem: "other database " + name}) {
+		logqueue.Of(p.node).Warn("post or job is not atomic with a transaction of another database", "work", name,
+			"remedy", "keep the table in the node's database")
+	}
+}
+
+// InTx reports whether work with ctx depends on a transaction that has not committed.
+func (internals) InTx(ctx context.Context) bool { return inTx(ctx) }
+
+func inTx(ctx context.Context) bool {
+	joined, _ := dbHooks.Join(ctx, nil, func(*db.Tx, bool) (txwork.Work, error) { return txwork.Work{}, nil })
+	return joined && usersql.TxOf(ctx) == nil
+}
+
+// replacedCall is a call that a post stands for in a transaction.
+type replacedCall struct {
+	note  reflect.Type
+	query reflect.Value
+	opts  []banyan.CallOption
+	call  func(context.Context) error
+}
+
+type replacedCallKey struct{}
+
+// InPlaceOfCall returns a context for a Post of a note, which is a row of the transaction of ctx if it can be. It then
+// shares the idempotency key in opts with calls of query, and Update waits briefly until it has been handled.
+// Otherwise call runs in its place.
+func (internals) InPlaceOfCall(ctx context.Context, note reflect.Type, query reflect.Value, opts []banyan.CallOption,
+	call func(context.Context) error) context.Context {
+	return context.WithValue(ctx, replacedCallKey{}, &replacedCall{note, query, opts, call})
+}
+
+// postWithTx reports false if the post is to be stored now.
+func postWithTx[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) (bool, error) {
+	replaced, _ := ctx.Value(replacedCallKey{}).(*replacedCall)
+	if replaced != nil && replaced.note != reflect.TypeOf(m) { // an interceptor is posting
+		replaced = nil
+	}
+	if replaced == nil && !inTx(ctx) {
+		return false, nil
+	}
+	receiver, item, err := newPost(ctx, to, m)
+	o := combine(opts)
+	inTurn := InTurn(ctx)
+	switch {
+	case err != nil && replaced != nil && receiver.c != nil: // a client can call
+	case err != nil && replaced != nil:
+		return true, err
+	case err != nil, !o.suitsPost(inTurn): // the caller fails in the same way
+		return false, nil
+	}
+	w := txWork{p: receiver.p, name: fmt.Sprintf("%T", m), size: item.Size(), inTurn: inTurn}
+	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
+		if err := o.applyTo(&item, receiver.p.clock); err != nil {
+			return txwork.Work{}, err
+		}
+		if _, err := identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m)); err != nil {
+			return txwork.Work{}, err
+		}
+		row := txRow{to: receiver, item: item, awaited: replaced != nil}
+		if replaced != nil {
+			row.query, row.key = replaced.query, keyAmong(replaced.opts)
+		}
+		return row.joinTo(ctx, tx)
+	}
+	w.alone = func() (func(context.Context) error, error) {
+		if replaced != nil {
+			return replaced.call, nil
+		}
+		copied := reflect.New(reflect.TypeOf(m))
+		opts := slices.Clone(opts)
+		err := decodeItem(item.Data, copied)
+		return func(ctx context.Context) error { return post(ctx, to, copied.Elem().Interface().(M), opts) }, err
+	}
+	joined, err := w.join(ctx)
+	switch {
+	case !joined && replaced != nil:
+		return true, replaced.call(ctx)
+	case err != nil:
+		return true, fmt.Errorf("place: post %T: %w", m, err)
+	}
+	return joined, nil
+}
+
+// suitsPost reports whether applyTo accepts o for a post.
+func (o PostOption) suitsPost(hasSender bool) bool {
+	return !o.urgent && (hasSender || !o.named) && o.check() == nil
+}
+
+// txRow is a post, or a job of the desk to, that is written by a transaction.
+type txRow struct {
+	to      target
+	item    store.Item
+	awaited bool
+	// query is the call that it stands for, if that has a key.
+	query reflect.Value
+	key   turn.Key
+}
+
+func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
+	p := r.to.p
+	shard := r.to.space.Address(r.to.part)
+	if p.office.stalled(shard) {
+		return txwork.Work{}, errStalled(r.to)
+	}
+	t, err := r.ticket(ctx)
+	if err == nil && t != nil {
+		err = wrapOnce(&r.item, t.encode())
+	}
+	if err != nil {
+		return txwork.Work{}, err
+	}
+	r.item.ToSpace, r.item.ToSlot = shard.Space, shard.Slot
+	var handled *awaitedPost
+	if r.awaited {
+		handled = p.office.awaitPost(&r.item)
+	}
+	at := p.office.nextTime()
+	write := func() error { return p.store.Post(tx, shard, at, r.item) }
+	finish := func(o txwork.Outcome) error {
+		defer handled.forget()
+		if t != nil {
+			_ = t.End(deliveryErrors[o.State]) // it returns its argument
+		}
+		if o.State != txwork.RolledBack {
+			p.office.notify(r.to, shard)
+		}
+		if o.State == txwork.Committed {
+			handled.wait(tx.Context(), o.At)
+		}
+		return nil
+	}
+	return txwork.Work{Size: r.item.Size(), Write: write, Finish: finish}, nil
+}
+
+// deliveryErrors has the errors with which a call would have the same outcome.
+var deliveryErrors = map[txwork.State]error{txwork.RolledBack: banyan.ErrNotDelivered, txwork.Unknown: context.Canceled}
+
+// nextWith is next, or nextIn for the running transaction of ctx.
+func (p *positions) nextWith(ctx context.Context, sort string) (id string, _ error) {
+	joined, err := dbHooks.Join(ctx, nil, func(tx *db.Tx, _ bool) (txwork.Work, error) {
+		id = p.nextIn(tx, sort)
+		return txwork.Work{}, nil
+	})
+	if !joined {
+		id = p.next(sort)
+	}
+	return id, err
+}
+
+// nextIn is next for work that a transaction adds. An attempt that does not commit frees its positions. Each takes the
+// lowest free one, so concurrent transactions get different ids, and together the same ones however often they run.
+func (p *positions) nextIn(tx *db.Tx, sort string) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	key := keyOf(sort)
+	position := p.count[key] + 1
+	if free := p.free[key]; len(free) > 0 {
+		position = free[0]
+		p.setFree(key, free[1:])
+	} else if p.count == nil {
+		p.count = map[sortKey]int32{key: position}
+	} else {
+		p.count[key] = position
+	}
+	dbHooks.OnRollback(tx, func() { p.release(key, position) })
+	return idAt(sort, int(position))
+}
+
+func (p *positions) release(key sortKey, position int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i, found := slices.BinarySearch(p.free[key], position)
+	if found || position > p.count[key] { // reset was called
+		return
+	}
+	free := slices.Insert(p.free[key], i, position)
+	for len(free) > 0 && free[len(free)-1] == p.count[key] {
+		free = free[:len(free)-1]
+		p.count[key]--
+	}
+	p.setFree(key, free)
+}
+
+// setFree is called with mu held.
+func (p *positions) setFree(key sortKey, free []int32) {
+	switch {
+	case len(free) == 0:
+		delete(p.free, key)
+	case p.free == nil:
+		p.free = map[sortKey][]int32{key: free}
+	default:
+		p.free[key] = free
+	}
+}
