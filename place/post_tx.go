@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/internal/usersql"
@@ -153,7 +154,7 @@ func postWithTx[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S],
 		if err := o.applyTo(&item, receiver.p.clock); err != nil {
 			return txwork.Work{}, err
 		}
-		if _, err := identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m)); err != nil {
+		if _, err := identifyDetached(ctx, tx, &item, "", placehook.ComparedValue(ctx, m)); err != nil {
 			return txwork.Work{}, err
 		}
 		row := txRow{to: receiver, item: item, awaited: replaced != nil}

@@ -117,8 +117,14 @@ func (c *Cluster) Fill() {
 	}))
 	notes := c.notes()
 	Check(c.t, c.Nodes[0].DB.Update(c.On(0), func(tx *db.Tx) error { // a row and a post commit together
-		return errors.Join(notes.Put(tx, 7, "bonus"), place.PostTx(tx, of("bonus"), credit{5}))
+		return errors.Join(notes.Put(tx, 7, "bonus"), place.PostTx(tx, of("bonus"), credit{2}), place.Post(tx.Context(), of("bonus"), credit{3}))
 	}))
+	if err := c.Nodes[0].DB.Update(c.On(0), func(tx *db.Tx) error {
+		Check(c.t, place.Post(tx.Context(), of("bonus"), credit{100}))
+		return errFunds
+	}); !errors.Is(err, errFunds) {
+		c.t.Fatal(err)
+	}
 }
 
 // Verify checks what Fill has stored.

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reruns_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/test/memengine"
+)
+
+// silentEngine loses the reply to the next commit, and then does not tell its outcome for a while.
+type silentEngine struct {
+	*memengine.Client
+	next  atomic.Pointer[silence]
+	until atomic.Int64
+}
+
+type silence struct {
+	applied bool
+	lasts   time.Duration
+}
+
+func (e *silentEngine) Commit(ctx context.Context, c *external.Commit) (external.Outcome, error) {
+	s := e.next.Swap(nil)
+	if s == nil {
+		return e.Client.Commit(ctx, c)
+	}
+	if s.applied {
+		_, _ = e.Client.Commit(ctx, c)
+	}
+	e.until.Store(time.Now().Add(s.lasts).UnixNano())
+	return external.Outcome{}, io.ErrUnexpectedEOF
+}
+
+func (e *silentEngine) Settle(ctx context.Context, session, seq uint64) (uint64, error) {
+	if time.Now().UnixNano() < e.until.Load() {
+		return 0, io.ErrUnexpectedEOF
+	}
+	return e.Client.Settle(ctx, session, seq)
+}
+
+func TestTxOfAnotherDatabase(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		node, err := banyan.Start("other@localhost", banyan.WithLogger(slog.New(slog.NewTextHandler(&w.log, nil))))
+		must(t, err)
+		defer func() { must(t, node.Stop(context.Background())) }()
+		engine := &silentEngine{Client: memengine.NewServer(1).Open("")}
+		other, err := friend.Of[db.DB]().StartExternal(w.ctx, node, external.Options{Engine: engine, Lease: external.DefaultLease})
+		must(t, err)
+		defer func() { must(t, other.Close()) }()
+		w.use(other)
+
+		must(t, w.onlyOnce(w.ctx, func(ctx context.Context) error {
+			return errors.Join(w.both(ctx, "a"), w.sum.Start(ctx, "a", 0), addend.Send(ctx, w.sum.Of("a"), 7))
+		}))
+		w.expectBoth("a", 1)
+		w.expectSum("a", 7)
+		w.expectLogged(`not atomic with a transaction of another database" work=note`, 1)
+
+		unknown := func(ctx context.Context, tag string, s silence) error {
+			ctx, cancel := context.WithTimeout(ctx, time.Second)
+			defer cancel()
+			return other.Update(ctx, func(tx *db.Tx) error {
+				engine.next.Store(&s)
+				return errors.Join(w.increment(tx), w.both(tx.Context(), tag))
+			})
+		}
+		w.expect(unknown(w.ctx, "applied", silence{true, 3 * time.Second}), nil)
+		w.expectBoth("applied", 1)
+		w.expect(unknown(w.ctx, "lost", silence{false, 3 * time.Second}), db.ErrUnknown)
+		w.expectBoth("lost", 0)
+		w.expectLogged("was not stored", 0)
+		w.expect(unknown(w.ctx, "in doubt", silence{true, time.Minute}), db.ErrUnknown)
+		w.expectBoth("in doubt", 0)
+		w.expectLogged("was not stored", 1)
+
+		ignored := handle(t, "ignored", func(_ *Order, self *banyan.Self) error {
+			_ = unknown(self, "turn", silence{true, time.Minute})
+			return nil
+		})
+		if err := <-goCall(w.ctx, orders.Of("a"), ignored); err == nil {
+			t.Error("the turn has committed without its work")
+		}
+	})
+}

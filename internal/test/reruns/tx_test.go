@@ -1,0 +1,361 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package reruns_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+const nestedWarning = "nested Update commits on its own"
+
+func TestTxWorkTakesEffectOnce(t *testing.T) {
+	runTxWorld(t, 3, func(w *txWorld) {
+		w.tenAtOnce(w.ctx, func(tx *db.Tx) error { return w.both(tx.Context(), "ten") })
+		w.expectBoth("ten", 10)
+
+		in := func(ctx context.Context, tag string) error {
+			return w.onlyOnce(ctx, func(ctx context.Context) error { return w.both(ctx, tag) })
+		}
+		w.body = func(ctx context.Context) error { return in(ctx, "job") }
+		must(t, w.work.Enqueue(w.ctx, ""))
+		w.expectBoth("job", 1)
+
+		w.body = func(ctx context.Context) error { return in(ctx, "in step") }
+		must(t, w.sum.Start(w.ctx, "a", -1))
+		w.expectBoth("in step", 1)
+
+		w.c.Do(0, func(*service.Service) http.Handler {
+			return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { w.expect(in(r.Context(), "http"), nil) })
+		}, "POST", "/")
+		w.expectBoth("http", 1)
+
+		must(t, w.onlyOnce(w.ctx, func(ctx context.Context) error {
+			var group sync.WaitGroup
+			for range 4 {
+				group.Go(func() { w.expect(w.both(ctx, "goroutines"), nil) })
+			}
+			group.Wait()
+			return nil
+		}))
+		w.expectBoth("goroutines", 4)
+		w.expectLogged(nestedWarning, 0)
+	})
+}
+
+func TestTxWorkSurvivesItsNode(t *testing.T) {
+	runTxWorld(t, 3, func(w *txWorld) {
+		must(t, w.db.Update(w.ctx, func(tx *db.Tx) error {
+			return errors.Join(w.both(tx.Context(), "a"), w.note.Enqueue(tx.Context(), "b", place.Named("b"), place.After(time.Second)))
+		}))
+		w.c.Kill(0)
+		w.ctx = w.c.On(1)
+		w.c.Pass(time.Minute)
+		w.expectGifts("a", 1)
+		w.expectRuns("b", 1)
+	})
+}
+
+func TestTxInTurnJoinsTheTurnOnCommit(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		turn := func(tag string, result error) error {
+			return <-goCall(w.ctx, orders.Of("a"), handle(t, tag, func(_ *Order, self *banyan.Self) error {
+				return errors.Join(result, w.onlyOnce(self, func(ctx context.Context) error {
+					return errors.Join(w.both(ctx, tag), place.Post(ctx, wallets.Of("ann"), Gift{tag}, place.Named("n")))
+				}))
+			}))
+		}
+		w.expect(turn("kept", nil), nil)
+		w.expectGifts("kept", 2)
+		w.expectRuns("kept", 1)
+		w.expect(turn("undone", errDeclined), errDeclined)
+		w.expectBoth("undone", 0)
+	})
+}
+
+// The transaction commits in each run of the turn. Without it, the turn would not repeat this work either.
+func TestTxWorkIsNotRepeatedByRerunOfTurn(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		must(t, w.sum.Start(w.ctx, "a", 0))
+		var runs atomic.Int32
+		m := handle(t, "rerun", func(_ *Order, self *banyan.Self) error {
+			w.expect(w.conflicting(self.Context(), func(ctx context.Context) error {
+				return errors.Join(w.both(ctx, "a"), w.both(ctx, "a"), addend.Send(ctx, w.sum.Of("a"), 7))
+			}), nil)
+			if runs.Add(1) < 3 {
+				return errDeclined
+			}
+			return nil
+		})
+		must(t, place.Post(w.ctx, orders.Of("a"), Posted(m)))
+		w.c.Pass(time.Minute)
+		if runs.Load() != 3 {
+			t.Errorf("the turn has run %d times", runs.Load())
+		}
+		w.expectBoth("a", 2)
+		w.expectSum("a", 7)
+	})
+}
+
+func (w *txWorld) expectSum(id string, want int) {
+	w.t.Helper()
+	must(w.t, addend.Send(w.ctx, w.sum.Of(id), 0))
+	if got, err := w.sum.Wait(w.ctx, id); got != want || err != nil {
+		w.t.Errorf("the sum is %d, %v; want %d", got, err, want)
+	}
+}
+
+func TestTxJobOptions(t *testing.T) {
+	runTxWorld(t, 3, func(w *txWorld) {
+		enqueue := func(arg string, opts ...place.PostOption) func(context.Context) error {
+			return func(ctx context.Context) error { return w.note.Enqueue(ctx, arg, opts...) }
+		}
+		later := place.After(10 * time.Second)
+		must(t, w.onlyOnce(w.ctx, enqueue("urgent", place.Urgent())))
+		must(t, w.onlyOnce(w.ctx, enqueue("later", later)))
+		w.expectRuns("urgent", 1)
+		w.expectRuns("later", 0)
+
+		began := time.Now()
+		for i := range 8 { // on the desks of all nodes
+			name := fmt.Sprint(i)
+			must(t, w.onlyOnce(w.ctx, enqueue("canceled at once", later, place.Named(name))))
+			must(t, w.note.Cancel(w.ctx, name))
+		}
+		if time.Since(began) >= 2*time.Second {
+			t.Error("Update has waited for a report that did not come")
+		}
+		must(t, enqueue("replaced", later, place.Named("a"))(w.ctx))
+		must(t, w.onlyOnce(w.ctx, enqueue("named", later, place.Named("a"))))
+		w.declined(w.ctx, func(ctx context.Context) error { return w.note.Cancel(ctx, "a") })
+		must(t, enqueue("canceled", later, place.Named("b"))(w.ctx))
+		must(t, w.conflicting(w.ctx, func(ctx context.Context) error { return w.note.Cancel(ctx, "b") }))
+		w.c.Pass(20 * time.Second)
+		for arg, want := range map[string]int{"later": 1, "canceled at once": 0, "replaced": 0, "named": 1, "canceled": 0} {
+			w.expectRuns(arg, want)
+		}
+	})
+}
+
+func TestTxSharesKeysWithCalls(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		once := func(key, arg string) func(context.Context) error {
+			return func(ctx context.Context) error { return w.note.EnqueueOnce(ctx, place.Once(key), arg) }
+		}
+		w.declined(w.ctx, once("k", "a"))
+		w.expectRuns("a", 0)
+		must(t, w.conflicting(w.ctx, once("k", "a")))
+		must(t, w.conflicting(w.ctx, once("k", "a")))
+		inTx := w.expectRuns("a", 1)
+		must(t, once("k", "a")(w.ctx))
+		w.expect(once("k", "b")(w.ctx), place.ErrKeyReused)
+		w.expectRuns("a", 0)
+
+		w.c.Pass(25 * time.Hour)
+		must(t, once("k", "a")(w.ctx))
+		must(t, w.conflicting(w.ctx, once("k", "a")))
+		if alone := w.expectRuns("a", 1); !slices.Equal(alone, inTx) {
+			t.Errorf("the id is %v in a transaction, and %v outside", inTx, alone)
+		}
+
+		must(t, w.conflicting(w.ctx, once("k", "b")))
+		w.expectRuns("b", 0)
+		letters := 0
+		for _, err := range place.At(w.c.Service(0).Node.Name()).DeadLetters(w.ctx) {
+			must(t, err)
+			letters++
+		}
+		if letters != 1 {
+			t.Errorf("a reused key has left %d dead letters", letters)
+		}
+	})
+}
+
+// Each attempt at a job adds the same work in another way.
+func TestTxKeepsIDs(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		add := func(ctx context.Context) error { return w.note.Enqueue(ctx, "a") }
+		tenTimes := func(f func() error) {
+			for range 10 {
+				w.expect(f(), nil)
+			}
+		}
+		start := func(ctx context.Context) error { return w.sum.Start(ctx, "run", 0) }
+		ways := []func(context.Context){
+			func(ctx context.Context) {
+				tenTimes(func() error { return add(ctx) })
+				w.expect(start(ctx), nil)
+			},
+			func(ctx context.Context) {
+				tenTimes(func() error { return w.onlyOnce(ctx, add) })
+				w.expect(w.onlyOnce(ctx, start), nil)
+			},
+			func(ctx context.Context) {
+				w.tenAtOnce(ctx, func(tx *db.Tx) error { return add(tx.Context()) })
+				w.expect(start(ctx), nil)
+			},
+		}
+		next, done := make(chan func(context.Context)), make(chan bool)
+		w.body = func(ctx context.Context) error {
+			way, ok := <-next
+			if !ok {
+				return nil
+			}
+			way(ctx)
+			done <- true
+			return errDeclined
+		}
+		must(t, w.work.Enqueue(w.ctx, ""))
+		var first []string
+		for _, way := range ways {
+			next <- way
+			<-done
+			ids := append(slices.Compact(w.expectRuns("a", 10)), w.expectRuns("step", 1)...)
+			if first == nil {
+				first = ids
+			}
+			if len(ids) != 11 || !slices.Equal(ids, first) {
+				t.Errorf("got the ids %v, want %v", ids, first)
+			}
+			w.expectSum("run", 0)
+			must(t, w.sum.Of("run").Delete(w.ctx))
+		}
+		close(next)
+	})
+}
+
+func TestTxWorkflowCommands(t *testing.T) {
+	runTxWorld(t, 3, func(w *txWorld) {
+		run := w.sum.Of("a")
+		start := func(ctx context.Context) error { return w.sum.Start(ctx, "a", 0) }
+		w.declined(w.ctx, start)
+		w.c.Pass(time.Second)
+		_, err := run.Get(w.ctx)
+		w.expect(err, workflow.ErrNotFound)
+		must(t, w.conflicting(w.ctx, start))
+		_, err = run.Get(w.ctx)
+		w.expect(err, nil)
+
+		send := func(n int, opts ...banyan.CallOption) func(context.Context) error {
+			return func(ctx context.Context) error { return addend.Send(ctx, run, n, opts...) }
+		}
+		must(t, w.onlyOnce(w.ctx, send(1)))
+		must(t, w.onlyOnce(w.ctx, send(10, place.Once("k"))))
+		must(t, w.onlyOnce(w.ctx, send(10, place.Once("k"))))
+		must(t, send(10, place.Once("k"))(w.ctx))
+		w.declined(w.ctx, run.Cancel)
+		w.expectSum("a", 11)
+		w.expect(w.conflicting(w.ctx, send(1)), workflow.ErrFinished)
+		w.expect(w.conflicting(w.ctx, run.Cancel), workflow.ErrFinished)
+		w.expect(w.conflicting(w.ctx, send(10, place.Once("k"))), nil)
+
+		must(t, w.sum.Start(w.ctx, "b", 0))
+		must(t, w.conflicting(w.ctx, w.sum.Of("b").Cancel))
+		_, err = w.sum.Wait(w.ctx, "b")
+		w.expect(err, workflow.ErrCanceled)
+	})
+}
+
+func TestTxWorkFollowsItsContext(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		must(t, w.conflicting(w.ctx, func(outer context.Context) error {
+			var failed context.Context
+			w.declined(outer, func(inner context.Context) error {
+				failed = inner
+				deeper := w.db.Update(inner, func(tx *db.Tx) error { return w.both(tx.Context(), "undone") })
+				return errors.Join(deeper, w.both(inner, "undone"), w.both(outer, "outer"))
+			})
+			w.expect(gift(failed, "undone"), db.ErrTxDone)
+			post := func(tx *db.Tx) error { return w.both(tx.Context(), "nested") }
+			apart := make(chan error)
+			go func() { apart <- w.db.View(outer, post) }()
+			return errors.Join(<-apart, w.db.Update(outer, post), w.db.View(outer, post))
+		}))
+		w.expectBoth("undone", 0)
+		w.expectBoth("outer", 1)
+		w.expectBoth("nested", 3)
+
+		for _, result := range []error{nil, errDeclined} {
+			w.expect(w.db.View(w.ctx, func(tx *db.Tx) error { return errors.Join(w.both(tx.Context(), "view"), result) }), result)
+		}
+		w.expectBoth("view", 1)
+
+		// Goroutines that outlive an attempt arrive before, during or after its commit.
+		var late sync.WaitGroup
+		var refused atomic.Int32
+		must(t, w.onlyOnce(w.ctx, func(ctx context.Context) error {
+			ctx = context.WithoutCancel(ctx)
+			late.Go(func() { _ = gift(ctx, "racing") })
+			late.Go(func() {
+				<-time.After(time.Second)
+				if errors.Is(w.both(ctx, "late"), db.ErrTxDone) {
+					refused.Add(1)
+				}
+			})
+			return nil
+		}))
+		late.Wait()
+		w.expectGifts("racing", 1)
+		w.expectBoth("late", 1)
+		if refused.Load() < 3 {
+			t.Errorf("%d failed attempts have refused work, want at least 3", refused.Load())
+		}
+
+		must(t, w.db.Update(w.ctx, func(tx *db.Tx) error {
+			tx.OnCommit(func() { w.expect(w.both(tx.Context(), "callback"), nil) })
+			return nil
+		}))
+		w.expectBoth("callback", 1)
+
+		var panicked context.Context
+		func() {
+			defer func() { _ = recover() }()
+			_ = w.db.Update(w.ctx, func(tx *db.Tx) error {
+				panicked = context.WithoutCancel(tx.Context())
+				panic(w.both(panicked, "panic"))
+			})
+		}()
+		w.expect(gift(panicked, "panic"), db.ErrTxDone)
+		w.expectBoth("panic", 0)
+	})
+}
+
+func TestTxWarnsOfNestedUpdate(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		credit := func(tx *db.Tx) error { return db.Add(tx, w.rows, "credit", 1) }
+		w.tenAtOnce(w.ctx, func(tx *db.Tx) error {
+			tx.OnCommit(func() { w.expect(w.db.Update(w.ctx, credit), nil) })
+			return errors.Join(w.db.Update(tx.Context(), credit), gift(w.ctx, "internal"))
+		})
+		w.expectLogged(nestedWarning, 0)
+
+		_, file, line, _ := runtime.Caller(0)
+		nested := func(context.Context) error { return w.db.Update(w.ctx, credit) }
+		w.declined(w.ctx, nested)
+		w.declined(w.ctx, nested)
+		w.expectLogged(nestedWarning, 1)
+		w.expectLogged(fmt.Sprintf("%s:%d", file, line+1), 1)
+		w.expectLogged("pass it tx.Context()", 1)
+		must(t, w.db.View(w.ctx, func(tx *db.Tx) error {
+			if n, err := w.rows.Get(tx, "credit"); n != 22 {
+				return fmt.Errorf("credited %d times, %v; want 22", n, err)
+			}
+			return w.db.Update(w.ctx, w.increment)
+		}))
+		w.expectLogged(nestedWarning, 2)
+	})
+}
