@@ -17,7 +17,7 @@ import (
 
 // A post or job with the context of a transaction belongs to one attempt at it:
 //
-//  1. While the function runs, any goroutine may add work. That only appends to a list, since a Tx is for one goroutine.
+//  1. While the function runs, any goroutine may add work. That only appends to a list: a Tx is for one goroutine.
 //  2. When the function has returned, its goroutine writes the rows of the work, and commits. Late work waits.
 //  3. Each work gets the outcome. From then on, the context is an ordinary one if the attempt has committed, and
 //     refuses work if not.

@@ -39,7 +39,28 @@ func (m postedJob) Cast(d *desk, self *banyan.Self) error {
 
 // addWithTx reports false if the job is to be added now.
 func (j *Job[T]) addWithTx(ctx context.Context, item store.Item, arg T, o PostOption, inTurn bool, key []banyan.CallOption) (bool, error) {
-	if !inTx(ctx) || o.check() != nil {
+	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+	alone := func(ctx context.Context, arg reflect.Value, key []banyan.CallOption) error {
+		return j.enqueueDetached(ctx, item, *arg.Interface().(*T), o, nil, key)
+	}
+	return txJob{j.jobType, item, reflect.ValueOf(&arg).Elem(), o, inTurn, slices.Clone(key), alone}.join(ctx)
+}
+
+// txJob is the arguments of addWithTx without their types.
+type txJob struct {
+	*jobType
+	item   store.Item
+	value  reflect.Value // the argument
+	option PostOption
+	inTurn bool
+	key    []banyan.CallOption
+	alone  func(ctx context.Context, argPointer reflect.Value, key []banyan.CallOption) error
+}
+
+func (j txJob) join(ctx context.Context) (bool, error) {
+	item, o := j.item, j.option
+	inTurn, key := j.inTurn, j.key
+	if o.check() != nil {
 		return false, nil
 	}
 	office, err := j.officeOf(ctx)
@@ -52,22 +73,20 @@ func (j *Job[T]) addWithTx(ctx context.Context, item store.Item, arg T, o PostOp
 	}
 	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
 		if keyAmong(key).ID == "" {
-			if _, err := identifyDetached(ctx, tx, &item, o.name, reflect.ValueOf(&arg).Elem()); err != nil {
+			if _, err := identifyDetached(ctx, tx, &item, o.name, j.value); err != nil {
 				return txwork.Work{}, err
 			}
 		}
-		ctx := placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
 		return j.joinDesk(ctx, tx, office, item, o, key)
 	}
 	w.alone = func() (func(context.Context) error, error) {
-		var copied T
-		key := slices.Clone(key)
-		err := decodeItem(item.Data, reflect.ValueOf(&copied))
+		copied := reflect.New(j.arg)
+		err := decodeItem(item.Data, copied)
 		return func(ctx context.Context) error {
 			if a, _ := hooks.Sender(ctx).(*activation); inTurn && a != nil {
 				return a.work().enqueueItem("job", item, o, nil)
 			}
-			return j.enqueueDetached(ctx, item, copied, o, nil, key)
+			return j.alone(ctx, copied, key)
 		}, err
 	}
 	return j.joinJob(ctx, w)

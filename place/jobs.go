@@ -119,7 +119,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		if err == nil && j.d.job.tenant != nil {
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
-		if err == nil {
+		if err == nil && inTx(ctx) {
 			if joined, err := j.addWithTx(ctx, item, arg, combine(opts), inTurn, key); joined {
 				return err
 			}

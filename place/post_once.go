@@ -15,7 +15,7 @@ import (
 )
 
 // Two transactions that both commit may write the same post: for a repeated request with an idempotency key, or for a
-// turn that runs again. Such a post has the stamp of a call, and its receiver keeps the receipt that the call would get.
+// turn that runs again. Such a post has the stamp of a call, and its receiver keeps the receipt of that call.
 //
 // The stamp wraps the message. A node of an earlier release then waits for another build, and does not ignore it.
 

@@ -132,15 +132,38 @@ func (internals) InPlaceOfCall(ctx context.Context, note reflect.Type, query ref
 
 // postWithTx reports false if the post is to be stored now.
 func postWithTx[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) (bool, error) {
-	replaced, _ := ctx.Value(replacedCallKey{}).(*replacedCall)
-	if replaced != nil && replaced.note != reflect.TypeOf(m) { // an interceptor is posting
-		replaced = nil
-	}
+	replaced := replacedCallOf(ctx, reflect.TypeOf(m))
 	if replaced == nil && !inTx(ctx) {
 		return false, nil
 	}
 	receiver, item, err := newPost(ctx, to, m)
-	o := combine(opts)
+	alone := func(ctx context.Context, m reflect.Value, opts []PostOption) error {
+		return post(ctx, to, m.Interface().(M), opts)
+	}
+	return txPost{receiver, item, reflect.ValueOf(m), slices.Clone(opts), replaced, alone}.join(ctx, err)
+}
+
+func replacedCallOf(ctx context.Context, note reflect.Type) *replacedCall {
+	if r, _ := ctx.Value(replacedCallKey{}).(*replacedCall); r != nil && r.note == note { // else an interceptor posts
+		return r
+	}
+	return nil
+}
+
+// txPost is the arguments of postWithTx without their types.
+type txPost struct {
+	to       target
+	item     store.Item
+	message  reflect.Value
+	opts     []PostOption
+	replaced *replacedCall // or nil
+	alone    func(context.Context, reflect.Value, []PostOption) error
+}
+
+// join is postWithTx. err is that of making the item.
+func (p txPost) join(ctx context.Context, err error) (bool, error) {
+	receiver, item, replaced := p.to, p.item, p.replaced
+	o := combine(p.opts)
 	inTurn := InTurn(ctx)
 	switch {
 	case err != nil && replaced != nil && receiver.c != nil: // a client can call
@@ -149,12 +172,12 @@ func postWithTx[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S],
 	case err != nil, !o.suitsPost(inTurn): // the caller fails in the same way
 		return false, nil
 	}
-	w := txWork{p: receiver.p, name: fmt.Sprintf("%T", m), size: item.Size(), inTurn: inTurn}
+	w := txWork{p: receiver.p, name: p.message.Type().String(), size: item.Size(), inTurn: inTurn}
 	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
 		if err := o.applyTo(&item, receiver.p.clock); err != nil {
 			return txwork.Work{}, err
 		}
-		if _, err := identifyDetached(ctx, tx, &item, "", placehook.ComparedValue(ctx, m)); err != nil {
+		if _, err := identifyDetached(ctx, tx, &item, "", placehook.ComparedValue(ctx, p.message.Interface())); err != nil {
 			return txwork.Work{}, err
 		}
 		row := txRow{to: receiver, item: item, awaited: replaced != nil}
@@ -167,17 +190,16 @@ func postWithTx[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S],
 		if replaced != nil {
 			return replaced.call, nil
 		}
-		copied := reflect.New(reflect.TypeOf(m))
-		opts := slices.Clone(opts)
+		copied := reflect.New(p.message.Type())
 		err := decodeItem(item.Data, copied)
-		return func(ctx context.Context) error { return post(ctx, to, copied.Elem().Interface().(M), opts) }, err
+		return func(ctx context.Context) error { return p.alone(ctx, copied.Elem(), p.opts) }, err
 	}
 	joined, err := w.join(ctx)
 	switch {
 	case !joined && replaced != nil:
 		return true, replaced.call(ctx)
 	case err != nil:
-		return true, fmt.Errorf("place: post %T: %w", m, err)
+		return true, fmt.Errorf("place: post %s: %w", w.name, err)
 	}
 	return joined, nil
 }
@@ -235,61 +257,3 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 
 // deliveryErrors has the errors with which a call would have the same outcome.
 var deliveryErrors = map[txwork.State]error{txwork.RolledBack: banyan.ErrNotDelivered, txwork.Unknown: context.Canceled}
-
-// nextWith is next, or nextIn for the running transaction of ctx.
-func (p *positions) nextWith(ctx context.Context, sort string) (id string, _ error) {
-	joined, err := dbHooks.Join(ctx, nil, func(tx *db.Tx, _ bool) (txwork.Work, error) {
-		id = p.nextIn(tx, sort)
-		return txwork.Work{}, nil
-	})
-	if !joined {
-		id = p.next(sort)
-	}
-	return id, err
-}
-
-// nextIn is next for work that a transaction adds. An attempt that does not commit frees its positions. Each takes the
-// lowest free one, so concurrent transactions get different ids, and together the same ones however often they run.
-func (p *positions) nextIn(tx *db.Tx, sort string) string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	key := keyOf(sort)
-	position := p.count[key] + 1
-	if free := p.free[key]; len(free) > 0 {
-		position = free[0]
-		p.setFree(key, free[1:])
-	} else if p.count == nil {
-		p.count = map[sortKey]int32{key: position}
-	} else {
-		p.count[key] = position
-	}
-	dbHooks.OnRollback(tx, func() { p.release(key, position) })
-	return idAt(sort, int(position))
-}
-
-func (p *positions) release(key sortKey, position int32) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	i, found := slices.BinarySearch(p.free[key], position)
-	if found || position > p.count[key] { // reset was called
-		return
-	}
-	free := slices.Insert(p.free[key], i, position)
-	for len(free) > 0 && free[len(free)-1] == p.count[key] {
-		free = free[:len(free)-1]
-		p.count[key]--
-	}
-	p.setFree(key, free)
-}
-
-// setFree is called with mu held.
-func (p *positions) setFree(key sortKey, free []int32) {
-	switch {
-	case len(free) == 0:
-		delete(p.free, key)
-	case p.free == nil:
-		p.free = map[sortKey][]int32{key: free}
-	default:
-		p.free[key] = free
-	}
-}

@@ -257,8 +257,10 @@ func TestTxWorkflowCommands(t *testing.T) {
 		must(t, w.onlyOnce(w.ctx, send(10, place.Once("k"))))
 		must(t, w.onlyOnce(w.ctx, send(10, place.Once("k"))))
 		must(t, send(10, place.Once("k"))(w.ctx))
+		must(t, w.conflicting(w.ctx, send(1000, place.Once("k")))) // its dead letter does not block the next signal
+		must(t, w.conflicting(w.ctx, send(100)))
 		w.declined(w.ctx, run.Cancel)
-		w.expectSum("a", 11)
+		w.expectSum("a", 111)
 		w.expect(w.conflicting(w.ctx, send(1)), workflow.ErrFinished)
 		w.expect(w.conflicting(w.ctx, run.Cancel), workflow.ErrFinished)
 		w.expect(w.conflicting(w.ctx, send(10, place.Once("k"))), nil)
