@@ -22,7 +22,7 @@ type Signal[T any] string
 //
 // With the self of a saved process as ctx, it commits with the turn, and waits in that process's outbox while the run
 // has too many unread signals. Otherwise Send returns when it is durable, or [ErrFinished], or place.ErrOutboxFull for
-// too many signals, and opts may have an idempotency key.
+// too many signals, and opts may have an idempotency key. With the Context of a db.Tx, it commits with the transaction.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue("the signal", value)
 	if err != nil {
@@ -33,7 +33,7 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 		_, err := send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
 		return err
 	}
-	if friend.Of[banyan.Node]().HasOnce(opts) {
+	if friend.Of[banyan.Node]().HasOnce(opts) || placeHooks.InTx(ctx) { // a transaction is repeated as a whole
 		return to.wrap("signal", deliver())
 	}
 	return to.wrap("signal", placeHooks.AddOnce(ctx, "signal "+to.String()+" "+string(s), string(data), deliver))
