@@ -276,6 +276,7 @@ func (a *activation) stage(r *store.Record, changes store.Changes) {
 		a.reserved = nil
 	}
 	changes.Log = a.tenure.logbook.Stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
+	changes = a.dropReminderTrails(a.staged.Record, r, changes)
 	size := a.entry.Size(changes)
 	r = a.backoffs.storeIn(r, store.MaxCommit-size)
 	a.staged = sequenced{r, a.staged.seq + 1}

@@ -106,6 +106,7 @@ func (st *startup) erase(receipts []store.Receipt, cut bool) error {
 // saveWithoutProcess replaces the loaded record before the first turn.
 func (st *startup) saveWithoutProcess(r store.Record, changes store.Changes) error {
 	a := st.a
+	changes = a.dropReminderTrails(a.durable.Record, &r, changes)
 	result := make(chan error, 1)
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result

@@ -210,6 +210,9 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 	case o.Err != nil && (a.d.saving == transactional || a.work().atomic || a.work().refused != nil):
 		err = a.rollBack(portable(o.Err))
 	default:
+		if c := a.cause.Load(); c != nil && c.work != "" && !a.hasReplied() { // a deferred reply may be a failure
+			c.renewTrail()
+		}
 		err = a.complete()
 		if c := a.cause.Load(); c != nil && err != nil {
 			c.closeTrail()

@@ -60,6 +60,7 @@ type cause struct {
 	work    string
 	workTTL time.Duration
 	trail   atomic.Pointer[calltrail.Attempt] // nil before the first call that needs it
+	saving  atomic.Bool                       // this run has begun to store its trail
 	handled atomic.Bool                       // the outcome of the turn is being stored
 
 	// catchesUp is the time of an occurrence of a reminder that is handled on its own after a restore, or 0.
@@ -120,7 +121,7 @@ func (a *activation) Cause() turn.Cause {
 func (w *turnWork) causedBy(id string, l lineage) {
 	a := w.a
 	lifetime := max(calltrail.Lifetime(a.d.retention), internals{}.ReceiptLifetime(a.self, a.d.itemRetries(), w.attempt))
-	c := &cause{a: a, item: id, lineage: l, until: time.Now().Add(lifetime), work: digestOf(a.name, id, l.instance)}
+	c := &cause{a: a, item: id, lineage: l, until: time.Now().Add(lifetime), work: workOf(a.name, id, l.instance)}
 	a.cause.Store(c)
 	w.causes = append(w.causes, c)
 }

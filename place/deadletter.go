@@ -148,7 +148,10 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 			if skip, ofConsumer := skipOf(letter); ofConsumer {
 				return p.store.Post(tx, l.Address, p.office.nextTime(), skip)
 			}
-			return checkDiscardable(letter)
+			if err := checkDiscardable(letter); err != nil || letter.To == "" {
+				return err
+			}
+			return p.store.DropTrailIn(tx, letter, trailOfPost(letter))
 		})
 	}
 	if err != nil {

@@ -97,10 +97,10 @@ func (c *cause) loadTrail() (*calltrail.Attempt, error) {
 	if c.call != nil && c.call.late {
 		return calltrail.Expired(), nil
 	}
-	if c.trail.Load() != nil || c.work == "" || !c.a.asTarget().hasRows() || c.call != nil && c.call.causeOnly {
+	if c.trail.Load() != nil || !c.hasTrail() {
 		return c.trail.Load(), nil
 	}
-	found, err := c.a.calls.findReceipt(c.trailReceipt(nil).ID, &stamp{})
+	found, err := c.a.calls.findReceipt(c.trailID(), &stamp{})
 	if err != nil {
 		return nil, err
 	}
@@ -108,37 +108,47 @@ func (c *cause) loadTrail() (*calltrail.Attempt, error) {
 		if c.handled.Load() { // a goroutine calls, and nothing would delete the row
 			return nil
 		}
+		c.saving.Store(true)
 		return c.a.calls.awaitReceipt(c.trailReceipt(trail))
 	}
 	c.trail.CompareAndSwap(nil, calltrail.Resume(found.Outcome, max(time.Until(c.until), c.workTTL), save))
 	return c.trail.Load(), nil
 }
 
-// trailReceipt returns the row of a trail, which must last as long as a dead letter. Without a trail, it has expired.
+func (c *cause) hasTrail() bool {
+	return c.work != "" && c.a.asTarget().hasRows() && (c.call == nil || !c.call.causeOnly)
+}
+
+func (c *cause) trailID() string { return trailID(c.work, c.id()) }
+
+// trailReceipt returns the row of a trail: see trail_rows.go.
 func (c *cause) trailReceipt(trail []byte) store.Receipt {
-	expires := c.a.clock().Now()
-	if trail != nil {
-		expires = expires.Add(maxTTL)
-	}
-	return store.Receipt{ID: fmt.Sprintf("t%x", digestOf(c.work, c.id())), Expires: storedTime(expires), Outcome: trail}
+	expires := c.a.clock().Now().Add(c.trailLifetime())
+	return store.Receipt{ID: c.trailID(), Expires: storedTime(expires), Outcome: trail}
 }
 
 // closeTrail stores the calls of a run that has failed.
 func (c *cause) closeTrail() {
+	var trail []byte
 	if attempt := c.trail.Load(); attempt != nil {
-		if trail := attempt.Close(); trail != nil {
-			c.a.calls.commitReceipt(nil, c.trailReceipt(trail))
-		}
+		trail = attempt.Close()
 	}
+	if trail == nil {
+		c.renewTrail()
+		return
+	}
+	c.a.calls.commitReceipt(nil, c.trailReceipt(trail))
 }
 
 // dropTrail returns what must commit with the outcome of the turn.
 func (c *cause) dropTrail() []store.Receipt {
 	c.handled.Store(true)
-	if c.trail.Load() == nil {
+	// A run that has made no call has not looked for the trail of an earlier one. That of a call may be left to expire.
+	unknown := c.call == nil && c.hasTrail() && c.a.tenure.store.MayHaveTrails()
+	if c.trail.Load() == nil && !unknown {
 		return nil
 	}
-	return []store.Receipt{c.trailReceipt(nil)}
+	return []store.Receipt{{ID: c.trailID()}}
 }
 
 // saveTrail is the calltrail.Save of a job. Unless this node holds the job's row, it waits for the holder's poll.

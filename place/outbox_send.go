@@ -54,8 +54,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if current, err := c.IsCurrent(p); err != nil {
 		return pace.ScanRetry
 	} else if !current {
-		c.Remove(p)
-		return 0
+		return c.removeVoid(p)
 	}
 	if p.Run != "" && r.Retries == 0 { // the note of an earlier holder
 		return c.countCrash(p)

@@ -48,12 +48,16 @@ func (o *office) sweepReceipts() {
 	}
 }
 
-// sweepInboxes deletes the old inbox rows of the node's shards, until the office is closed. Nothing waits for that, so
-// it takes one shard at a time.
+// sweepInboxes deletes the old inbox rows of the node's shards, and the marks of posts that are gone, until the office
+// is closed. Nothing waits for that, so it takes one shard at a time.
 func (o *office) sweepInboxes() {
+	var marksSwept time.Time
 	for doze.Of(o.p.node).Sleep(o.life, min(o.inboxAge(), inboxPoll)) {
+		age := o.inboxAge()
+		if o.polls && time.Since(marksSwept) >= age && o.p.store.SweepMarks(o.life, age) == nil {
+			marksSwept = time.Now()
+		}
 		for _, c := range o.allCouriers() {
-			age := o.inboxAge()
 			if time.Since(c.inboxSwept) >= age && c.t.store.SweepInbox(c.Running(), age) == nil {
 				c.inboxSwept = time.Now()
 			}

@@ -227,6 +227,7 @@ func (s *reminderSet) fire(tick uint64) error {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
 	a.work().causedBy(id, inherited)
+	a.cause.Load().unfinished = history.givenUp != nil && !second // its dead letter needs its trail
 	if catchesUp {
 		a.cause.Load().catchesUp = r.At
 	}

@@ -65,6 +65,14 @@ var injectedBugs = map[string]injectedBug{
 		"if !s.heldElsewhere &&", "if (BUG || !s.heldElsewhere) &&",
 		func(s *Scenario) bool { return s.Shifts && doing("restart", "drain", deployCommand)(s) }, twoHolders),
 
+	// Rows that remain.
+	"trail-leaves-its-hint": bug("place/internal/store/receipts_expiry.go",
+		"if e.shard.space.d.needsHint(r) {", "if BUG || e.shard.space.d.needsHint(r) {",
+		having(2, rerun(func(op *Op) bool { return op.Do == Call })), rowsRemain),
+	"discarded-letter-leaves-its-trail": bug("place/deadletter.go",
+		`err != nil || letter.To == "" {`, `err != nil || BUG || letter.To == "" {`,
+		nil, rowsRemain),
+
 	// Sagas.
 	"failed-step-is-not-undone": bug("workflow/entry.go",
 		"maybe || e.undoneByID()", "maybe || e.undoneByID()\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",

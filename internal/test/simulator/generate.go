@@ -93,6 +93,7 @@ func Generate(seed uint64) *Scenario {
 	if g.oneIn(3) {
 		s.Limits.Memory = pick(g, 128<<10, 512<<10, 4<<20)
 	}
+	g.addPurge()
 	return s
 }
 

@@ -136,6 +136,8 @@ func (g *generator) addUndosByID() {
 	}
 }
 
+const lateSignalPause = 8 * second
+
 // addLateSignal lets a turn signal a run in time, while a pause keeps the signal back beyond the timeout.
 func (g *generator) addLateSignal() {
 	s := g.scenario
@@ -156,7 +158,7 @@ func (g *generator) addLateSignal() {
 	at := g.between(0, g.span)
 	s.Steps = append(s.Steps,
 		Step{At: at, Program: start},
-		Step{At: at + second, Action: &Action{Do: pauseCommand, For: 8 * second}},
+		Step{At: at + second, Action: &Action{Do: pauseCommand, For: lateSignalPause}},
 		Step{At: at + 2*second, Program: turn})
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }

@@ -41,6 +41,8 @@ type Scenario struct {
 	Steps []Step `json:"steps"`
 	// Age is the idle time that passes after the checks, so that entities, receipts, entries and runs expire.
 	Age Duration `json:"age,omitempty"`
+	// Purge, unless it is 0, deletes all entities in the end. It is the time that passes before the rows are checked.
+	Purge Duration `json:"purge,omitempty"`
 }
 
 // Step is a program or an action, and when it begins. Steps overlap.

@@ -45,6 +45,9 @@ func (s *Scenario) String() string {
 	if s.Age > 0 {
 		fmt.Fprintf(&b, "then %v pass\n", s.Age)
 	}
+	if s.Purge > 0 {
+		fmt.Fprintf(&b, "then all entities are deleted, and %v pass\n", s.Purge)
+	}
 	return b.String()
 }
 

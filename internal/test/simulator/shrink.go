@@ -16,6 +16,8 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 	for size := len(s.JSON()) + 1; len(k.best.JSON()) < size && more(); {
 		size = len(k.best.JSON())
 		k.try(func(s *Scenario) { s.Age = 0 })
+		k.try(func(s *Scenario) { s.Purge = 0 })
+		k.try(func(s *Scenario) { s.Purge = min(s.Purge, shortPurge) })
 		k.try(func(s *Scenario) { s.Alarms = false })
 		k.try(func(s *Scenario) { s.AbsentReads = false })
 		k.try(func(s *Scenario) { s.Devices = false })

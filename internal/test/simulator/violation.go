@@ -50,6 +50,7 @@ const (
 	workRemains   Symptom = "liveness: work remains"
 	killsForEver  Symptom = "liveness: keeps killing nodes"
 	notExpired    Symptom = "liveness: does not expire"
+	rowsRemain    Symptom = "liveness: rows remain"
 )
 
 // Transparency: moves, splits and compatible deploys change no outcome.

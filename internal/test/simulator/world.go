@@ -182,6 +182,9 @@ func (w *world) run() []Violation {
 	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
 		found = append(found, w.age()...)
 	}
+	if len(found) == 0 && w.scenario.Purge > 0 {
+		found = w.purge()
+	}
 	return found
 }
 

@@ -19,7 +19,7 @@
 //	index/ID Name, Sub=key   a key that an index lists under a value: see index.go
 //	indexes                  the indexes that are complete in the shard
 //	receipt At, Name, Sub    the outcome of a call: see receipts.go
-//	ttl     At, Name, Sub    when a receipt expires: see receipts_expiry.go
+//	ttl     At, Name, Sub    when a receipt expires: see receipts_expiry.go and trails.go
 //	outbox                   posts and jobs, with the families posted and dead: see Queued
 //	inbox                    the posts that took effect: see inbox.go
 //	journal, split           what has changed while the shard is split, and where it went: see Split
