@@ -14,7 +14,7 @@ var (
 	oldestJob     = desc("outbox_oldest_job_seconds", "The longest wait of a job on this node, of the types that are not paused.")
 
 	// The label is not "job", which Prometheus uses for the target.
-	jobsWaiting = desc("jobs_waiting", "Jobs that are due in this node's shards and not running, by job type.", "name")
+	jobsWaiting = desc("jobs_waiting", "Jobs in this node's shards that are due and not running, or wait without having failed, by job type.", "name")
 	jobsRunning = desc("jobs_running", "Running jobs of this node's shards, by job type.", "name")
 	jobsOldest  = desc("jobs_oldest_seconds", "The longest wait of a job on this node, by job type.", "name")
 	jobsPaused  = desc("jobs_paused", "1 if the job type is paused. Aggregate with max, not sum.", "name")

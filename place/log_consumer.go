@@ -33,7 +33,7 @@ func (c *consumer) placed() *declaration { return c.d }
 // If run fails or panics, the batch is halved, down to one entry. That entry then holds up only its key, and is retried
 // with exponential backoff. After 20 attempts it is also listed as a [DeadLetter], until it succeeds. If its error is
 // [Permanent], or it keeps killing nodes, it waits for an operator to retry the letter, or to discard it, which skips
-// the entry. Its own [RetryAfter] pauses the consumer on its node; one that it passes on from a call holds up only the
+// the entry. Its own [NotNow] or [RetryAfter] pauses the consumer on its node; one from a call holds up only the
 // key. [Remote.PauseJobs] takes the name with the prefix "consumer/".
 //
 // No entry is deleted before run has had it, not even with its entity, except by [KeyLog.Delete].

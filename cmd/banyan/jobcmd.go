@@ -91,9 +91,9 @@ func jobListCommand() *cobra.Command {
 	var f format
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List job types with their backlog", Args: cobra.NoArgs,
-		Long: `Ls lists the job types, summed over all nodes. WAITING counts the jobs that are due, also those on disk, but not
-those that are delayed or wait for a retry. OLDEST is the longest time that a waiting job has been in a node's memory.
-RETRYING counts the jobs that have failed and wait for their next attempt.`,
+		Long: `Ls lists the job types, summed over all nodes. WAITING counts the jobs that are due, also those on disk, and
+those that wait for a client, an outbox or another build, or after NotNow. OLDEST is the longest time that a job that is
+due has been in a node's memory. RETRYING counts the jobs that have failed and wait for their next attempt.`,
 		Example: "  banyan job ls --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {

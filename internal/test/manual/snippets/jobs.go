@@ -5,6 +5,7 @@ package snippets
 import (
 	"context"
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -21,7 +22,10 @@ type Bank interface {
 	Charge(ctx context.Context, key string, inv Invoice) (string, error)
 }
 
-var ErrDeclined = errors.New("declined")
+var (
+	ErrDeclined  = service.Error("card_declined", http.StatusPaymentRequired, "the card was declined")
+	ErrThrottled = errors.New("too many requests")
+)
 
 type Charged struct {
 	Invoice int
@@ -29,8 +33,8 @@ type Charged struct {
 }
 
 type NotCharged struct {
-	Invoice int
-	Reason  string
+	Invoice           int
+	Declined, InDoubt bool
 }
 
 func (Charged) Cast(*Event, *banyan.Self) error    { return nil }
@@ -38,14 +42,19 @@ func (NotCharged) Cast(*Event, *banyan.Self) error { return nil }
 
 var charges = place.Jobs("charge", func(ctx context.Context, inv Invoice) error {
 	id, err := service.Use[Bank](ctx).Charge(ctx, place.JobID(ctx), inv)
-	if errors.Is(err, ErrDeclined) {
+	switch {
+	case errors.Is(err, ErrDeclined):
 		return place.Permanent(err)
-	} else if err != nil {
+	case errors.Is(err, ErrThrottled): // a 429
+		return place.NotNow(err, time.Minute)
+	case err != nil:
 		return err
 	}
 	return place.Reply(ctx, Charged{inv.Number, id})
 },
-	place.OnFailure(func(inv Invoice, err error) NotCharged { return NotCharged{inv.Number, err.Error()} }),
+	place.OnFailure(func(inv Invoice, err error) NotCharged {
+		return NotCharged{inv.Number, errors.Is(err, ErrDeclined), place.Classify(err).Maybe}
+	}),
 	place.RetryFor(72*time.Hour),
 	place.Rate(600, time.Minute),
 	place.LimitBy(func(inv Invoice) string { return inv.Tenant }, 2))
