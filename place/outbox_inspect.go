@@ -286,7 +286,7 @@ type workSearch struct {
 	scanned int
 }
 
-func workOf(i store.Item, state WorkState) Work {
+func describeWork(i store.Item, state WorkState) Work {
 	return Work{ID: i.ID, From: i.From, To: receiverName(i.To, i.Key), Name: i.Name, JSON: shortJSON(i.Data), State: state,
 		Named: i.Named, Attempts: i.Attempts, Error: i.Error}
 }
@@ -295,7 +295,7 @@ func (s *workSearch) addItem(i store.Item, state WorkState, node banyan.Atom, at
 	if !s.Filter.matches(i.Name, i.From, i.Error) || !s.Filter.selects(state) { // before its argument is decoded
 		return
 	}
-	w := workOf(i, state)
+	w := describeWork(i, state)
 	w.Node = node
 	w.Time = at
 	s.add(w)

@@ -33,7 +33,7 @@ func (w *waitingReminders) note(a *activation, r store.Reminder, cause string, w
 	item := reminderItem(a.d.name, a.key, store.Address{}, r, time.Time{})
 	item.Named, _ = splitReminder(r)
 	item.Error = cause
-	listed := waitingReminder{workOf(item, WorkWaiting), time.Now().Add(wait + retry.FirstBlockedPause)}
+	listed := waitingReminder{describeWork(item, WorkWaiting), time.Now().Add(wait + retry.FirstBlockedPause)}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
