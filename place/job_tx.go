@@ -72,7 +72,7 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 		w.p = office.p
 	}
 	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
-		if keyAmong(key).ID == "" {
+		if hooks.KeyOf(key).ID == "" {
 			if _, err := identifyDetached(ctx, tx, &item, o.name, j.value); err != nil {
 				return txwork.Work{}, err
 			}
@@ -124,14 +124,14 @@ func (t *jobType) joinJob(ctx context.Context, w txWork) (bool, error) {
 
 // joinDesk is sendToDesk as a part of tx. The item has an id, unless it has a key.
 func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item store.Item, o PostOption, once []banyan.CallOption) (txwork.Work, error) {
-	to, err := t.deskFor(ctx, office, item, o, once).locate(ctx)
+	to, err := deskFor(ctx, t, office, item, o, once).locate(ctx)
 	if err == nil {
 		err = to.checkRows("a job")
 	}
 	if err != nil {
 		return txwork.Work{}, err
 	}
-	key := keyAmong(once)
+	key := hooks.KeyOf(once)
 	if !o.named && key.ID == "" && rerunnable(ctx) == nil {
 		item.From = to.name()
 		if err := o.applyTo(&item, to.p.clock); err != nil {

@@ -8,9 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -48,22 +46,6 @@ func unwrapOnce(name string, fields int, data []byte) (m oncePost, err error) {
 	err = decodeItem(data, reflect.ValueOf(&m))
 	return m, err
 }
-
-// keyAmong returns the idempotency key that a call with opts would have.
-func keyAmong(opts []banyan.CallOption) turn.Key {
-	for _, o := range opts {
-		if reflect.TypeOf(o) != reflect.TypeOf(hooks.Once(turn.Key{})) {
-			continue
-		}
-		if key := reflect.ValueOf(o).Convert(reflect.TypeFor[turn.Key]()).Interface().(turn.Key); key.ID != "" {
-			return key
-		}
-	}
-	return turn.Key{}
-}
-
-// HasKey reports whether opts have an idempotency key.
-func (internals) HasKey(opts []banyan.CallOption) bool { return keyAmong(opts).ID != "" }
 
 // rerunnable returns the cause of ctx if a rerun of its turn must not repeat work, as in atMostOnce.
 func rerunnable(ctx context.Context) *cause {

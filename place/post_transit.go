@@ -9,8 +9,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// LabeledPost lets the receiver find a post of a turn with InTransit. The post is retried without limit, because the
-// receiver would not find its dead letter.
+// LabeledPost lets the receiver find a post with InTransit. The post is retried without limit, because the receiver
+// would not find its dead letter.
 func (internals) LabeledPost(label string) PostOption { return PostOption{label: store.LabelOf(label)} }
 
 // InTransit finds the labeled posts to the calling entity that have been committed, and may not have arrived. It reads
@@ -19,7 +19,7 @@ func (internals) InTransit(self *banyan.Self) (has func(label string) bool, _ er
 	a := activationOf(self)
 	var labels map[string]bool
 	err := aside(self, func(ctx context.Context) (err error) {
-		labels, err = a.tenure.p.store.InTransit(ctx, a.d.name, a.key)
+		labels, err = a.tenure.store.InTransit(ctx, a.d.name, a.key)
 		return err
 	})
 	if err != nil {

@@ -182,7 +182,7 @@ func (p txPost) join(ctx context.Context, err error) (bool, error) {
 		}
 		row := txRow{to: receiver, item: item, awaited: replaced != nil}
 		if replaced != nil {
-			row.query, row.key = replaced.query, keyAmong(replaced.opts)
+			row.query, row.key = replaced.query, hooks.KeyOf(replaced.opts)
 		}
 		return row.joinTo(ctx, tx)
 	}

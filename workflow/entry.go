@@ -80,7 +80,7 @@ type entry struct {
 	// Since is when the step began, or last got new attempts. The others are its retry.History since then.
 	Failures                         int
 	Since, FirstFailed, BlockedSince int64
-	// Retried is when an operator last gave the step new attempts, or 0. Its deadline counts from then, or from Started.
+	// Retried is when an operator last gave the step new attempts, or 0. Its deadline counts from then, or Started.
 	Retried int64
 	// Added has the work that an unfinished step has added before it waited: see package addlog.
 	Added []byte
@@ -261,8 +261,8 @@ func (e entry) history() retry.History {
 func (e *entry) fail(s setback, how retry.Setback, next retry.Decision) {
 	verdict := placeHooks.Classify(s.err)
 	isCall := e.Kind == kindCall
-	// An attempt that has reached its function or handler is in doubt, unless it has had a final answer. The rollback of
-	// a callee does not cover the calls that it has made.
+	// An attempt that has reached its function or handler is in doubt, unless it has had a final answer. The rollback
+	// of a callee does not cover the calls that it has made.
 	reached := !isCall || !s.unsent && !errors.Is(s.err, banyan.ErrNotDelivered)
 	maybe := s.timedOut || verdict.Maybe || reached && !how.Final
 	e.Outcome = failed(s.err)

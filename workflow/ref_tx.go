@@ -38,7 +38,7 @@ func (m start) sendInTx(ctx context.Context, to Ref, post place.PostOption, call
 
 func (m signal) sendInTx(ctx context.Context, to Ref, post place.PostOption, call []banyan.CallOption) error {
 	// The repeat of a signal with a key succeeds, also if the first has made the run finish.
-	if !placeHooks.HasKey(call) && finishedRun(ctx, to) != nil {
+	if !hasKey(call) && finishedRun(ctx, to) != nil {
 		return ErrFinished
 	}
 	return postForCall(ctx, to, m, m, post, call)

@@ -33,11 +33,13 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 		_, err := send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
 		return err
 	}
-	if friend.Of[banyan.Node]().HasOnce(opts) || placeHooks.InTx(ctx) { // a transaction is repeated as a whole
+	if hasKey(opts) || placeHooks.InTx(ctx) { // a transaction is repeated as a whole
 		return to.wrap("signal", deliver())
 	}
 	return to.wrap("signal", placeHooks.AddOnce(ctx, "signal "+to.String()+" "+string(s), string(data), deliver))
 }
+
+func hasKey(opts []banyan.CallOption) bool { return friend.Of[banyan.Node]().KeyOf(opts).ID != "" }
 
 // sentSignal is what a repeat of a signal must have in common with it.
 type sentSignal[T any] struct {

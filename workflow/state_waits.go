@@ -153,8 +153,8 @@ func (s *state) interrupt(self *banyan.Self, why interruption, selected func(wai
 	return nil
 }
 
-// unblock gives new attempts to the blocked steps, for a retry or a cancellation. Only a retry applies to those that are
-// held. It goes through waits, because the entries may not fit into one commit.
+// unblock gives new attempts to the blocked steps, for a retry or a cancellation. Only a retry applies to those that
+// are held. It goes through waits, because the entries may not fit into one commit.
 func (s *state) unblock(cause action) {
 	retried := cause == actionRetry
 	waiting := map[string]bool{}

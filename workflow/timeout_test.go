@@ -5,11 +5,13 @@ package workflow_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -80,6 +82,29 @@ func TestTimelySignalBeatsTimeout(t *testing.T) {
 		must(t, flow.Of("0").Delete(ctx), flow.Start(ctx, "0", nil))
 		expectResult(t, ctx, flow, "0", 0, workflow.ErrTimeout)
 	}, wallets, flow)
+}
+
+// A transaction writes its signal to the shard of the run. Behind many other posts, it waits in the backlog there.
+func TestSignalOfTransactionBeatsTimeout(t *testing.T) {
+	flow := approvals(&world{})
+	for _, ahead := range []int{0, 1500} {
+		runCluster(t, 1, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
+			must(t, flow.Start(ctx, "approved", nil), flow.Start(ctx, "ignored", nil))
+			c.Pass(time.Second)
+			must(t, c.Service(0).DB.Update(ctx, func(tx *db.Tx) (err error) {
+				for range ahead {
+					err = errors.Join(err, noise.Send(tx.Context(), flow.Of("approved"), 0))
+				}
+				return errors.Join(err, number.Send(tx.Context(), flow.Of("approved"), 7))
+			}))
+			expectResult(t, ctx, flow, "ignored", 0, workflow.ErrTimeout)
+			c.Pass(time.Minute)
+			if info, err := flow.Of("approved").Get(ctx); err != nil || info.Status == workflow.Failed {
+				t.Errorf("behind %d signals: got %+v, %v", ahead, info, err)
+			}
+		}, flow)
+	}
 }
 
 func TestTimelySignalBeatsTimeoutAfterOutage(t *testing.T) {

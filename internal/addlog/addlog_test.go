@@ -22,8 +22,8 @@ var setbacks = map[string]retry.Setback{
 	"fails":  {},
 }
 
-// run makes attempts. Each is a list of ids, "call" or "tx", and then its setback. The first letter of an id is its sort.
-// The result has what each attempt has added, "!" for a refusal, and "F" for a failure.
+// run makes attempts. Each is a list of ids, "call" or "tx", and then its setback. The first letter of an id is its
+// sort. The result has what each attempt has added, "!" for a refusal, and "F" for a failure.
 func run(maxAttempts int, attempts ...string) string {
 	policy := retry.Policy{Attempts: maxAttempts}.OrDefault()
 	var stored []byte

@@ -45,8 +45,8 @@ func (sc *sagaCase) expected() (int32, workflow.Status) {
 	return 1, workflow.Failed
 }
 
-// checkCallsAndCancellations is a part of TestFailureTable. A run must not end while it does not know whether a step has
-// taken effect, and must not wait for one that has not.
+// checkCallsAndCancellations is a part of TestFailureTable. A run must not end while it does not know whether a step
+// has taken effect, and must not wait for one that has not.
 func checkCallsAndCancellations(t *testing.T) {
 	cases := slices.DeleteFunc(failureCases(readFailureTable(t)), func(fc *failureCase) bool {
 		return len(fc.layers) > 1 || fc.callee == "remote"

@@ -4,6 +4,7 @@ package store
 
 import (
 	"errors"
+	"maps"
 	"testing"
 	"testing/synctest"
 
@@ -39,6 +40,31 @@ func TestStoredIncoming(t *testing.T) {
 		letters, err := d.Letters(t.Context(), Letter{}, 10)
 		if err != nil || len(letters) != 1 || letters[0].ID != "damaged" {
 			t.Errorf("dead letters: got %v, %v", letters, err)
+		}
+	})
+}
+
+func TestPostIsInTransitBeforeItHasAMark(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openStore(t, openDB(t))
+		s, _ := takeOver(t, declare(t, d, Kind{Name: "k", Shards: 1}), 1)
+		post := func(key, label string) Item { return Item{ID: label, To: "k", Key: key, Label: label} }
+		must(t, d.update(t.Context(), func(tx *db.Tx) error {
+			return errors.Join(d.Post(tx, s.Address(), 1, post("other", "a")), d.Post(tx, s.Address(), 2, post("run", "posted")))
+		}))
+		commitRows(t, s, post("run", "backlog").InBacklog(NewSeq(1, 1)).write(), post("run2", "b").InBacklog(NewSeq(1, 2)).write())
+		labels, err := s.InTransit(t.Context(), "k", "run")
+		if want := map[string]bool{"posted": true, "backlog": true}; err != nil || !maps.Equal(labels, want) {
+			t.Errorf("got %v, %v, want %v", labels, err, want)
+		}
+
+		var many []Row
+		for n := range uint64(2 * maxUnmarked) {
+			many = append(many, post("run", "noise").InBacklog(NewSeq(2, n)).write())
+		}
+		commitRows(t, s, many...)
+		if labels, err := s.InTransit(t.Context(), "k", "run"); err == nil {
+			t.Errorf("got %v from a part of the backlog, want an error", labels)
 		}
 	})
 }
