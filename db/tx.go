@@ -47,8 +47,8 @@ type Tx struct {
 // the transaction. A post, a job or a workflow command with it takes effect once, and only if the transaction commits;
 // any goroutine may add those. Calls and casts are repeated with each attempt.
 //
-// After the commit, as in [Tx.OnCommit], it is an ordinary context. After an attempt that has not committed, posts and
-// jobs with it fail with [ErrTxDone].
+// After the commit, as in [Tx.OnCommit], it is an ordinary context, which may be canceled when Update returns. After an
+// attempt that has not committed, posts and jobs with it fail with [ErrTxDone].
 func (tx *Tx) Context() context.Context {
 	return context.WithValue(cmp.Or(tx.nested.ctx, tx.ctx), txKey{}, tx)
 }

@@ -49,8 +49,11 @@ type attemptWork struct {
 
 type addedWork struct {
 	txwork.Work
-	in *nesting // nil for the outermost function
+	in       *nesting // nil for the outermost function
+	replaced bool
 }
+
+func (w addedWork) dropped() bool { return w.replaced || w.in.rolledBack() }
 
 // nestingKey is the context key of a *nesting.
 type nestingKey struct{}
@@ -137,7 +140,7 @@ func (tx *Tx) addWork(in *nesting, home *DB, build func(*Tx, bool) (txwork.Work,
 	fits := w.size+work.Size <= maxWorkBytes
 	if fits {
 		w.size += work.Size
-		w.list = append(w.list, addedWork{work, in})
+		w.list = append(w.list, addedWork{Work: work, in: in})
 	}
 	w.mu.Unlock()
 	if fits {
@@ -160,6 +163,20 @@ func (internals) OnRollback(tx *Tx, f func()) {
 	tx.work.releases = append(tx.work.releases, f)
 }
 
+// UnlessRolledBack calls f when the attempt is over, if it may have committed. Call it as OnRollback.
+func (internals) UnlessRolledBack(tx *Tx, f func()) {
+	work := txwork.Work{Write: func() error { return nil }}
+	work.Finish = func(o txwork.Outcome) error {
+		if o.State != txwork.RolledBack {
+			f()
+		}
+		return nil
+	}
+	tx.work.mu.Lock()
+	defer tx.work.mu.Unlock()
+	tx.work.list = append(tx.work.list, addedWork{Work: work})
+}
+
 func (w *attemptWork) open() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -172,11 +189,23 @@ func (w *attemptWork) close() {
 	w.phase = workClosed
 	w.mu.Unlock()
 	w.adding.Wait()
+	var taken map[string]bool
+	for i, work := range slices.Backward(w.list) {
+		switch {
+		case work.Name == "" || work.in.rolledBack():
+		case taken[work.Name]:
+			w.list[i].replaced = true
+		case work.Replaces && taken == nil:
+			taken = map[string]bool{work.Name: true}
+		case work.Replaces:
+			taken[work.Name] = true
+		}
+	}
 }
 
 func (w *attemptWork) write() error {
 	for _, work := range w.list {
-		if work.Write == nil || work.in.rolledBack() {
+		if work.Write == nil || work.dropped() {
 			continue
 		}
 		if err := work.Write(); err != nil {
@@ -188,7 +217,7 @@ func (w *attemptWork) write() error {
 
 // needsOutcome reports whether there is work that is not a part of the commit.
 func (w *attemptWork) needsOutcome() bool {
-	return slices.ContainsFunc(w.list, func(work addedWork) bool { return work.Write == nil && !work.in.rolledBack() })
+	return slices.ContainsFunc(w.list, func(work addedWork) bool { return work.Write == nil && !work.dropped() })
 }
 
 // finish gives the outcome to all work, and returns its errors.
@@ -216,7 +245,7 @@ func (w *attemptWork) finish(state txwork.State) error {
 	now := time.Now()
 	for _, work := range list {
 		outcome := txwork.Outcome{State: state, At: now}
-		if work.in.rolledBack() {
+		if work.dropped() {
 			outcome.State = txwork.RolledBack
 		}
 		if work.Finish != nil {

@@ -63,8 +63,9 @@ type cause struct {
 	saving  atomic.Bool                       // this run has begun to store its trail
 	handled atomic.Bool                       // the outcome of the turn is being stored
 
-	// catchesUp is the time of an occurrence of a reminder that is handled on its own after a restore, or 0.
-	catchesUp int64
+	// occurrence is when a reminder was due, or 0. catchesUp says that it is handled on its own after a restore.
+	occurrence int64
+	catchesUp  bool
 
 	// Of the process's turns: see reidentifyPostponed.
 	assigned  []string // the ids of the work that this run has added

@@ -102,6 +102,9 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	}
 	page, err := p.store.Letters(ctx, last, letterPage)
 	for _, l := range page {
+		if m, err := unwrapOnce(l.Name, l.Fields, l.Data); err == nil {
+			l.Name, l.Data = m.Name, m.Data
+		}
 		text := codec.JSON(l.Data)
 		list = append(list, DeadLetter{letterID(l), l.From, receiverName(l.To, l.Key), l.Name,
 			string(text[:min(len(text), maxLetterJSON)]), l.Attempts, l.Error, time.UnixMicro(l.Failed)})

@@ -278,8 +278,10 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
+		item.ErrorCode = result.ErrorCode
 		wait, dead = r.countSetback(c, &item, result)
 	case runUnknown:
+		item.ErrorCode = ""
 		wait, dead = r.countCrash(c, &item)
 	case runInterrupted: // it is due again immediately
 		if result.Yielded { // any other interruption proves nothing
@@ -290,7 +292,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	case dead:
 		r.giveUp(p, item, reportedError(item, result))
 	case result.State == runExpired || r.isOverdue(&item):
-		expired := internals{}.Expired(item.Error, item.Doubt == store.InDoubt)
+		expired := internals{}.Expired(item.Error, item.ErrorCode, item.Doubt == store.InDoubt)
 		item.Error = shortErrorText(expired.Error())
 		item.Failed = c.p.clock.Now().UnixMicro()
 		r.giveUp(p, item, expired)

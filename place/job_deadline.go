@@ -5,9 +5,12 @@ package place
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -19,8 +22,8 @@ import (
 
 // Deadline applies to [Jobs] and [Cron]. It gives a job up when d has passed since it was first due, whatever it is
 // waiting for. No attempt starts after that, and the context of a running one is canceled. The job becomes a
-// [DeadLetter], or [OnFailure] gets an error that matches context.DeadlineExceeded. The retry of a dead letter has a
-// new deadline.
+// [DeadLetter], or [OnFailure] gets an error that matches context.DeadlineExceeded and the last declared error. The
+// retry of a dead letter has a new deadline.
 func Deadline(d time.Duration) Option {
 	return option{"Deadline", func(decl *declaration) { decl.job.deadline = min(d, maxTTL) }}
 }
@@ -34,16 +37,34 @@ func (expiredError) Is(target error) bool { return target == context.DeadlineExc
 
 func init() { banyan.RegisterError("place.expired", expiredError{}) }
 
-// Expired returns the error of work that has reached its deadline. last is the text of its last error, or "".
-func (internals) Expired(last string, inDoubt bool) error {
+// Expired returns the error of work that has reached its deadline. last is the text of its last error, or "", and code
+// the result of DeclaredCode for that.
+func (internals) Expired(last, code string, inDoubt bool) error {
 	var err error = expiredError{}
+	const separator = "; the last error was: "
+	last = strings.TrimPrefix(last, err.Error()+separator) // it has expired before
 	if last != "" && last != err.Error() {
-		err = fmt.Errorf("%w; the last error was: %s", err, last)
+		err = fmt.Errorf("%w%s%s", err, separator, last)
 	}
+	err = failure.Also(err, code)
 	if inDoubt {
 		return doubtfulError{err}
 	}
 	return err
+}
+
+// DeclaredCode returns the code of the registered error that err matches, or "". It leaves out the errors that imply
+// doubt or a wait, because they would change the meaning of another.
+func (internals) DeclaredCode(err error) (code string) {
+	_ = guard.Call(func() { code = failure.AlsoCode(err) }) // a method of err may panic
+	if code == "" {
+		code, _, _ = banyan.ErrorCode(err)
+	}
+	registered, _ := banyan.ErrorByCode(code)
+	if v := classify(registered); registered == nil || v.InDoubt() || v.Directive != (failure.Directive{}) {
+		return ""
+	}
+	return code
 }
 
 // deadlineOf returns the deadline of a job of this type in Unix microseconds, or 0.

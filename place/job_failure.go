@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/queue"
@@ -32,7 +33,7 @@ func encodeJobError(err error) (encoded []byte) {
 func reportedError(job store.Item, result jobResult) error {
 	err, undecodable := Decode[error](result.Error)
 	if undecodable != nil || err == nil {
-		err = errors.New(job.Error)
+		err = failure.Also(errors.New(job.Error), job.ErrorCode)
 	}
 	if job.Doubt == store.InDoubt {
 		return doubtfulError{err}

@@ -28,13 +28,17 @@ type postedJob struct {
 	Add addJob
 	// These are the fields that addJob does not store.
 	Carried, ID, Instance string
+	// Due is when the job is first due, however late the post arrives.
+	Due int64
 }
 
-func (m postedJob) Cast(d *desk, self *banyan.Self) error {
+func (m postedJob) Cast(_ *desk, self *banyan.Self) error {
 	m.Add.Carried = m.Carried
 	m.Add.ID, m.Add.Instance = m.ID, m.Instance
-	_, err := m.Add.Call(d, self)
-	return err
+	if m.Add.Delay > 0 {
+		m.Add.Delay = max(activationOf(self).clock().Until(m.Due), 0)
+	}
+	return m.Add.apply(self, m.Due)
 }
 
 // addWithTx reports false if the job is to be added now.
@@ -68,6 +72,9 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	w := txWork{name: j.d.name, size: item.Size(), inTurn: inTurn}
+	if o.named { // with a key, the desk may take it for a repeat
+		w.named, w.replaces = digestOf(j.d.name, o.name), hooks.KeyOf(key).ID == ""
+	}
 	if err == nil {
 		w.p = office.p
 	}
@@ -100,16 +107,18 @@ func (t *jobType) cancelWithTx(ctx context.Context, name string) (bool, error) {
 		return false, nil
 	}
 	w := txWork{p: office.p, name: t.d.name, size: store.Item{Named: name}.Size()}
+	w.named, w.replaces = digestOf(t.d.name, name), true
 	w.asRow = func(tx *db.Tx) (txwork.Work, error) {
 		// It has the id of a post, by which a rerun of a turn does not cancel a later job.
 		item := store.Item{To: deskKind, Key: t.d.name}
 		if _, err := identifyDetached(ctx, tx, &item, name, reflect.Value{}); err != nil {
 			return txwork.Work{}, err
 		}
+		noteCancellation(ctx, tx, t.d.name, name)
 		return t.joinDesk(ctx, tx, office, store.Item{ID: item.ID, Instance: item.Instance}, o, nil)
 	}
 	w.alone = func() (func(context.Context) error, error) {
-		return func(ctx context.Context) error { return t.sendToDesk(ctx, store.Item{}, o, nil) }, nil
+		return func(ctx context.Context) error { return t.cancelAtDesk(ctx, name) }, nil
 	}
 	return t.joinJob(ctx, w)
 }
@@ -143,7 +152,8 @@ func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item 
 	if key.ID != "" {
 		item.ID, item.Instance = keyedJobID(ctx, to, key.ID, add), newInstance()
 	}
-	data, err := codec.MarshalWithin(reflect.ValueOf(postedJob{add, item.Carried, item.ID, item.Instance}), wrapperLimit)
+	posted := postedJob{add, item.Carried, item.ID, item.Instance, storedTime(to.p.clock.Now().Add(o.delay))}
+	data, err := codec.MarshalWithin(reflect.ValueOf(posted), wrapperLimit)
 	if err != nil {
 		return txwork.Work{}, asCodecError(err)
 	}

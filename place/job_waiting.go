@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/addlog"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -46,13 +48,24 @@ func addItemOnce(ctx context.Context, item store.Item, name string, add func() e
 	if addLogOf(ctx) == nil {
 		return add()
 	}
-	return internals{}.AddOnce(ctx, digestOf(item.To, item.Key, item.Name, name), item.ID, add)
+	id := item.ID
+	if name != "" { // its id does not depend on its argument
+		id += string(item.Data)
+	}
+	return internals{}.AddOnce(ctx, digestOf(item.To, item.Key, item.Name, name), id, add)
+}
+
+// noteCancellation is called when tx cancels a named job. The attempt may then add that again.
+func noteCancellation(ctx context.Context, tx *db.Tx, job, name string) {
+	if log := addLogOf(ctx); log != nil {
+		dbHooks.UnlessRolledBack(tx, func() { log.Forget(digestOf("", "", job, name)) })
+	}
 }
 
 // noteTransaction is called when tx adds work.
 func noteTransaction(ctx context.Context, tx *db.Tx) {
 	if log := addLogOf(ctx); log != nil {
-		tx.OnCommit(log.Transacted)
+		dbHooks.UnlessRolledBack(tx, log.Transacted)
 	}
 }
 
@@ -84,11 +97,22 @@ func (c watchedCall) Resends() bool { return c.ticket != nil && c.ticket.Resends
 func (watchedCall) Journal() turn.Journal { return nil }
 
 func (c watchedCall) End(err error) error {
-	if err == nil || isUndecided(err) {
+	if countsAsEffect(err) {
 		c.log.Called()
 	}
 	if c.ticket == nil {
 		return err
 	}
 	return c.ticket.End(err)
+}
+
+// countsAsEffect also counts a handler that has failed, because no rollback covers its own calls. The exception is one
+// that reports a delay, a full outbox or another build: passing those on is promised to use no attempt.
+func countsAsEffect(err error) bool {
+	if err == nil || isUndecided(err) {
+		return true
+	}
+	v := classify(err)
+	asksForRepeat := (v.After > 0 || v.OtherBuild) && !wraps(err, failure.ErrOffline)
+	return !asksForRepeat && !errors.Is(err, banyan.ErrNotDelivered)
 }

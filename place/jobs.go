@@ -169,9 +169,13 @@ func (j *Job[T]) Cancel(ctx context.Context, name string) error {
 	if joined, err := j.cancelWithTx(ctx, name); joined {
 		return err
 	}
+	return j.cancelAtDesk(ctx, name)
+}
+
+func (t *jobType) cancelAtDesk(ctx context.Context, name string) error {
 	// If it ran again after a wait, it would cancel a job whose Enqueue is skipped.
-	return internals{}.AddOnce(ctx, digestOf("cancel", j.d.name, name), "", func() error {
-		return j.sendToDesk(ctx, store.Item{}, Named(name), nil)
+	return internals{}.AddOnce(ctx, digestOf("cancel", t.d.name, name), "", func() error {
+		return t.sendToDesk(ctx, store.Item{}, Named(name), nil)
 	})
 }
 

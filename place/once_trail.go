@@ -109,7 +109,11 @@ func (c *cause) loadTrail() (*calltrail.Attempt, error) {
 			return nil
 		}
 		c.saving.Store(true)
-		return c.a.calls.awaitReceipt(c.trailReceipt(trail))
+		err := c.a.calls.awaitReceipt(c.trailReceipt(trail))
+		if err == nil && c.handled.Load() { // the deletion may have come first
+			return c.a.calls.awaitReceipt(store.Receipt{ID: c.trailID()})
+		}
+		return err
 	}
 	c.trail.CompareAndSwap(nil, calltrail.Resume(found.Outcome, max(time.Until(c.until), c.workTTL), save))
 	return c.trail.Load(), nil

@@ -144,6 +144,7 @@ type PostOption struct {
 	named, urgent bool
 	overtakes     bool   // see UrgentPost
 	label         string // see LabeledPost
+	firstDue      int64  // of a job that was due before it was added, or 0
 }
 
 // After applies to a post or a job. It delays it by d from when it is added. A delayed post is ordered among the posts
@@ -169,6 +170,7 @@ func combine(opts []PostOption) (all PostOption) {
 		}
 		all.overtakes = all.overtakes || o.overtakes
 		all.label = cmp.Or(o.label, all.label)
+		all.firstDue = cmp.Or(o.firstDue, all.firstDue)
 		all.urgent = all.urgent || o.urgent
 		if o.named {
 			all.name, all.named = o.name, true
@@ -192,7 +194,7 @@ func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
 		item.Due = storedTime(clock.Now().Add(o.delay))
 	}
 	if item.To == "" {
-		item.FirstDue = cmp.Or(item.Due, clock.Now().UnixMicro())
+		item.FirstDue = cmp.Or(o.firstDue, item.Due, clock.Now().UnixMicro())
 	}
 	switch {
 	case o.urgent && item.To != "":

@@ -36,6 +36,9 @@ type txWork struct {
 	name   string  // of the message or the job
 	size   int
 	inTurn bool
+	// named and replaces are as in txwork.Work. A turn replaces named work on its own.
+	named    string
+	replaces bool
 	// asRow makes it a part of tx.
 	asRow func(tx *db.Tx) (txwork.Work, error)
 	// alone returns what stores it later. That must not use memory of the caller, who may change it meanwhile.
@@ -49,21 +52,29 @@ func (w txWork) join(ctx context.Context) (joined bool, err error) {
 		home = w.p.db
 	}
 	joined, err = dbHooks.Join(ctx, home, func(tx *db.Tx, writable bool) (txwork.Work, error) {
-		switch {
-		case !w.inTurn && ctx.Err() != nil:
-			return txwork.Work{}, ctx.Err()
-		case !w.inTurn && writable:
-			return w.asRow(tx)
-		case !w.inTurn && w.p != nil && dbHooks.IsUpdate(tx):
-			w.p.warnOfOtherDatabase(w.name)
+		work, err := w.build(ctx, tx, writable)
+		if !w.inTurn {
+			work.Name, work.Replaces = w.named, w.replaces
 		}
-		send, err := w.alone()
-		return txwork.Work{Size: w.size, Finish: func(o txwork.Outcome) error { return w.finishAlone(ctx, o, send) }}, err
+		return work, err
 	})
 	if err != nil && w.inTurn {
 		refuseTurnOf(ctx, err)
 	}
 	return joined, err
+}
+
+func (w txWork) build(ctx context.Context, tx *db.Tx, writable bool) (txwork.Work, error) {
+	switch {
+	case !w.inTurn && ctx.Err() != nil:
+		return txwork.Work{}, ctx.Err()
+	case !w.inTurn && writable:
+		return w.asRow(tx)
+	case !w.inTurn && w.p != nil && dbHooks.IsUpdate(tx):
+		w.p.warnOfOtherDatabase(w.name)
+	}
+	send, err := w.alone()
+	return txwork.Work{Size: w.size, Finish: func(o txwork.Outcome) error { return w.finishAlone(ctx, o, send) }}, err
 }
 
 func refuseTurnOf(ctx context.Context, err error) {

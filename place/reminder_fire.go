@@ -228,9 +228,8 @@ func (s *reminderSet) fire(tick uint64) error {
 	}
 	a.work().causedBy(id, inherited)
 	a.cause.Load().unfinished = history.givenUp != nil && !second // its dead letter needs its trail
-	if catchesUp {
-		a.cause.Load().catchesUp = r.At
-	}
+	a.cause.Load().occurrence = r.At
+	a.cause.Load().catchesUp = catchesUp
 	before := s.list
 	s.list = withoutReminder(before, name) // first: the handler may set or cancel it
 	if !next.IsZero() {

@@ -55,7 +55,8 @@ func RetryAfter(err error, d time.Duration) error {
 // how long a job does so.
 //
 // NotNow speaks only for this attempt, and only for the function that calls it. It does not remove the doubt of an
-// earlier attempt, or of an error such as a timeout. A step that passes on the NotNow of a callee is in doubt.
+// earlier attempt, of an error such as a timeout, or of an attempt that has added a post or a job. A step that passes
+// on the NotNow of a callee is in doubt.
 //
 // As the error of a call or a consumer it is like [RetryAfter]. NotNow(nil, d) is nil.
 func NotNow(err error, d time.Duration) error {

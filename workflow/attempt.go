@@ -179,12 +179,13 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	}
 	x.attempts.Add(1)
 	defer x.attempts.Add(-1)
-	slot := r.admit(e, p)
+	e.setDeadline(p)
+	slot := r.admit(e)
 	if slot == nil {
 		return x.expire(e)
 	}
 	trail := x.resumeTrail(&e, p)
-	if !r.begin(&e, p) {
+	if !r.begin(&e) {
 		e.closeTrail(trail)
 		slot.Release()
 		x.journal.put(e)
@@ -207,7 +208,7 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	default:
 		x.fail(&e, p, s, log)
 	}
-	if e.State == stepWaiting && p.isOverdue(e) {
+	if e.State == stepWaiting && e.isOverdue() {
 		return x.expire(e)
 	}
 	x.journal.put(e)
@@ -227,8 +228,8 @@ func (x *execution) fail(e *entry, p policy, s setback, log *addlog.Attempt) {
 	if e.State != stepWaiting {
 		return
 	}
-	if p.deadline != 0 {
-		e.Due = min(e.Due, p.deadlineOf(*e))
+	if e.Deadline != 0 {
+		e.Due = min(e.Due, e.Deadline)
 	}
 	if !e.isUndo() || !next.Failed {
 		return
@@ -243,7 +244,11 @@ func (x *execution) fail(e *entry, p policy, s setback, log *addlog.Attempt) {
 func (x *execution) expire(e entry) entry {
 	// A restore forgets the attempts since its backup, and this step gets no other to find out about them.
 	e.Uncertain = e.Uncertain || e.Started < x.scheduler.RestoredAt()
-	e.Outcome = failed(placeHooks.Expired(e.Outcome.Failure.text(), e.Uncertain))
+	var code string
+	if last := e.Outcome.Failure; last != nil {
+		code = placeHooks.DeclaredCode(last.err())
+	}
+	e.Outcome = failed(placeHooks.Expired(e.Outcome.Failure.text(), code, e.Uncertain))
 	e.giveUp()
 	x.journal.put(e)
 	return e
@@ -270,15 +275,15 @@ func (e *entry) closeTrail(attempt *calltrail.Attempt) {
 }
 
 // admit waits until the limits allow one more step. It returns nil if the deadline of the step passes first.
-func (r *Run) admit(e entry, p policy) placehook.Slot {
-	if p.isOverdue(e) {
+func (r *Run) admit(e entry) placehook.Slot {
+	if e.isOverdue() {
 		return nil
 	}
 	if r.inStep.Load() {
 		return outerSlot{}
 	}
 	stop := func() {
-		if e.State == stepNew && p.deadline != 0 { // else its time would begin again with the next job
+		if e.State == stepNew && e.Deadline != 0 { // else its time would begin again with the next job
 			e.State = stepReady
 			r.x.journal.put(e)
 		}
@@ -288,7 +293,7 @@ func (r *Run) admit(e entry, p policy) placehook.Slot {
 		r.x.noteHalt(func(h *halt) { h.needsSlot = true })
 		stop()
 	}
-	ctx, cancel := p.withDeadline(r.x.ctx, e)
+	ctx, cancel := e.withDeadline(r.x.ctx)
 	defer cancel()
 	slot, err := r.x.scheduler.Admit(ctx)
 	if err == nil && e.State == stepNew && r.pass.mode == forward && r.journalIsFull() { // parallel steps have filled it
@@ -322,17 +327,17 @@ func (outerSlot) Release() {}
 func (outerSlot) Detach() {}
 
 // begin stores that an attempt is running. If it must not run after all, begin sets another state and reports false.
-func (r *Run) begin(e *entry, p policy) bool {
+func (r *Run) begin(e *entry) bool {
 	x := r.x
 	e.State = stepRunning
 	e.Decisive = e.Kind == kindCall || x.hasUndo()
 	x.journal.put(*e)
 	// The commit also stores the previous result, and brings news of a cancellation. The first step of a job needs
 	// neither. If it is sure to be repeated after a crash, its start is only for operators, and can wait.
-	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive || p.deadline != 0 {
+	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive || e.Deadline != 0 {
 		x.journal.commit()
 	}
-	if !x.mayContinue() || p.isOverdue(*e) {
+	if !x.mayContinue() || e.isOverdue() {
 		e.State = stepReady
 		return false
 	}
@@ -355,7 +360,7 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 	ctx = placeHooks.StepContext(ctx, info.id, info.number, trail, log)
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	ctx, release := p.withDeadline(ctx, e)
+	ctx, release := e.withDeadline(ctx)
 	defer release()
 
 	outer := r.inStep.Swap(true)

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -209,3 +210,35 @@ func TestUndoOutlastsAnOutage(t *testing.T) {
 		}
 	}, flow)
 }
+
+func TestDeadlineAtATime(t *testing.T) {
+	doors := map[time.Duration]*door{-time.Minute: {}, 0: {}, 10 * time.Minute: {err: place.NotNow(errJammed, time.Minute)}}
+	doors[-time.Minute].online.Store(true)
+	doors[0].online.Store(true)
+	var began time.Time
+	flow := workflow.Define("visit", func(r *workflow.Run, within time.Duration) (bool, error) {
+		return workflow.Step(r, "open", doors[within].open, 0, workflow.Deadline(time.Until(began.Add(within))))
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		began = time.Now()
+		for within := range doors {
+			must(t, flow.Start(c.On(0), within.String(), within))
+		}
+		c.Pass(time.Hour)
+		for within, d := range doors {
+			info := infoWithStatus(t, c, flow.Of(within.String()), workflow.Failed)
+			_, err := flow.Wait(c.On(0), within.String())
+			took := info.Finished.Sub(began).Round(time.Second)
+			if !errors.Is(err, context.DeadlineExceeded) || d.opened.Load() != 0 || took != max(within, 0) {
+				t.Errorf("%v: got %v after %v and %d openings", within, err, took, d.opened.Load())
+			}
+			if errors.Is(err, errJammed) != (d.err != nil) {
+				t.Errorf("%v: got %v, whose last error was %v", within, err, d.err)
+			}
+		}
+	}, flow)
+}
+
+var errJammed = errors.New("the door is jammed")
+
+func init() { banyan.RegisterError("test_jammed", errJammed) }

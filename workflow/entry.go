@@ -82,6 +82,8 @@ type entry struct {
 	Since, FirstFailed, BlockedSince int64
 	// Retried is when an operator last gave the step new attempts, or 0. Its deadline counts from then, or Started.
 	Retried int64
+	// Deadline is when the step is given up. It is 0 if it has none, or has not been reached since it was retried.
+	Deadline int64
 	// Added has the work that an unfinished step has added before it waited: see package addlog.
 	Added []byte
 	// Trail has the keyed calls of an unfinished step: see package calltrail.
@@ -221,6 +223,12 @@ func (e *entry) hold(cause error) {
 	e.Outcome = failed(cause)
 	e.Uncertain = true
 	e.Held = true
+}
+
+// renewDeadline is for an operator's retry.
+func (e *entry) renewDeadline() {
+	e.Retried = now()
+	e.Deadline = 0
 }
 
 // unblock gives a blocked step new attempts.

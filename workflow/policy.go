@@ -41,9 +41,15 @@ func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max
 // first reached it, whatever it is waiting for. No attempt starts after that, and the context of a running one is
 // canceled. The step returns an error that matches context.DeadlineExceeded, or parks the run as it would for
 // [MaxAttempts]. [Ref.Retry] gives a step that has parked its run a new deadline.
+//
+// The step keeps its first deadline, so d may be time.Until of a time in the input. If d is not positive, the step is
+// given up without an attempt.
 func Deadline(d time.Duration) StepOption {
 	const longest = 100 * 365 * 24 * time.Hour // so that no time overflows
-	return StepOption{policy{deadline: min(max(d, 0), longest)}}
+	if d <= 0 {
+		d = -time.Microsecond // 0 would mean no deadline
+	}
+	return StepOption{policy{deadline: min(d, longest)}}
 }
 
 // policyOf merges options. Of two of the same sort, the later applies.
@@ -80,20 +86,22 @@ func (p policy) retries(e entry) retry.Policy {
 	return retry.Policy{Attempts: p.attempts, Period: p.period}.OrDefault()
 }
 
-// deadlineOf returns the time at which a step is given up, or 0.
-func (p policy) deadlineOf(e entry) int64 {
-	if p.deadline == 0 {
-		return 0
+// setDeadline fixes the deadline of a step, because the function may compute another duration in each of its calls.
+func (e *entry) setDeadline(p policy) {
+	switch {
+	case p.deadline == 0: // a deploy may remove it
+		e.Deadline = 0
+	case e.Deadline == 0:
+		e.Deadline = cmp.Or(e.Retried, e.Started) + p.deadline.Microseconds()
 	}
-	return cmp.Or(e.Retried, e.Started) + p.deadline.Microseconds()
 }
 
-func (p policy) isOverdue(e entry) bool { return p.deadline != 0 && now() >= p.deadlineOf(e) }
+func (e entry) isOverdue() bool { return e.Deadline != 0 && now() >= e.Deadline }
 
 // withDeadline returns a context that is done at the deadline of a step, if that has one.
-func (p policy) withDeadline(ctx context.Context, e entry) (context.Context, context.CancelFunc) {
-	if p.deadline == 0 {
+func (e entry) withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if e.Deadline == 0 {
 		return ctx, func() {}
 	}
-	return context.WithDeadline(ctx, timeOf(p.deadlineOf(e)))
+	return context.WithDeadline(ctx, timeOf(e.Deadline))
 }

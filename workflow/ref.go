@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -48,6 +49,8 @@ type command interface {
 	banyan.Query[*state, bool]
 	banyan.Note[*state]
 	sendInTx(ctx context.Context, to Ref, post place.PostOption, call []banyan.CallOption) error
+	// logged returns the arguments of AddOnce.
+	logged(to Ref) (sort, id string)
 }
 
 // send posts a command in a turn or a transaction, and otherwise calls it. The reply to a post counts as true.
@@ -62,8 +65,34 @@ func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, ca
 	if placeHooks.InTx(ctx) {
 		return true, m.sendInTx(ctx, to, post, call)
 	}
-	return banyan.Call(ctx, runs.Of(to.String()), m, call...)
+	return callRun(ctx, to, m, call)
 }
+
+// callRun calls a run, unless the job or step of ctx has done so in an attempt that then waited.
+func callRun[M command](ctx context.Context, to Ref, m M, opts []banyan.CallOption) (reply bool, err error) {
+	call := func() (err error) {
+		reply, err = banyan.Call(ctx, runs.Of(to.String()), m, opts...)
+		return err
+	}
+	if hasKey(opts) {
+		err = call()
+		return reply, err
+	}
+	reply = true // if the call is skipped
+	sort, id := m.logged(to)
+	err = placeHooks.AddOnce(ctx, sort, id, call)
+	return reply, err
+}
+
+func hasKey(opts []banyan.CallOption) bool { return friend.Of[banyan.Node]().KeyOf(opts).ID != "" }
+
+func (start) logged(to Ref) (sort, id string) { return "start " + to.Workflow, to.ID }
+
+func (m signal) logged(to Ref) (sort, id string) {
+	return "signal " + to.String() + " " + m.Name, string(m.Value)
+}
+
+func (m control) logged(to Ref) (sort, id string) { return string(m.Action) + " " + to.String(), "" }
 
 func (r Ref) control(ctx context.Context, do action) error {
 	// A command must not wait behind signals for which the run has no capacity.

@@ -64,11 +64,11 @@ func finishedRun(ctx context.Context, r Ref) *state {
 }
 
 // postForCall posts note with the transaction of ctx. Where that cannot be atomic, it calls query after the commit.
-func postForCall[N banyan.Note[*state], Q banyan.Query[*state, bool]](ctx context.Context, to Ref, note N, query Q,
+func postForCall[N banyan.Note[*state], Q command](ctx context.Context, to Ref, note N, query Q,
 	post place.PostOption, opts []banyan.CallOption) error {
 	run := runs.Of(to.String())
 	ctx = placeHooks.InPlaceOfCall(ctx, reflect.TypeFor[N](), reflect.ValueOf(query), opts, func(ctx context.Context) error {
-		_, err := banyan.Call(ctx, run, query, opts...)
+		_, err := callRun(ctx, to, query, opts)
 		return to.wrap("send to", err)
 	})
 	return place.Post(ctx, run, note, post)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
@@ -29,17 +28,9 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 		return to.wrap("signal", err)
 	}
 	ctx = placehook.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
-	deliver := func() error {
-		_, err := send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
-		return err
-	}
-	if hasKey(opts) || placeHooks.InTx(ctx) { // a transaction is repeated as a whole
-		return to.wrap("signal", deliver())
-	}
-	return to.wrap("signal", placeHooks.AddOnce(ctx, "signal "+to.String()+" "+string(s), string(data), deliver))
+	_, err = send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
+	return to.wrap("signal", err)
 }
-
-func hasKey(opts []banyan.CallOption) bool { return friend.Of[banyan.Node]().KeyOf(opts).ID != "" }
 
 // sentSignal is what a repeat of a signal must have in common with it.
 type sentSignal[T any] struct {

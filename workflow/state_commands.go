@@ -283,7 +283,7 @@ func (s *state) settleStep(e entry, m settlement) error {
 	case e.isUndo():
 		e.Trail = nil // none of its calls has taken effect
 		e.Added = nil
-		e.Retried = now()
+		e.renewDeadline()
 		e.unblock()
 		s.adoptUndo(strings.TrimSuffix(e.Name, undoSuffix))
 	default:

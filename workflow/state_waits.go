@@ -98,7 +98,7 @@ func (s *state) endDueWaits(selected func(wait) bool) {
 		switch {
 		case e.State == stepBlocked:
 			if w.Retried {
-				e.Retried = now()
+				e.renewDeadline()
 			}
 			e.unblock()
 		case e.Kind.hasAttempts():

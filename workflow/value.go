@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/place"
 )
@@ -32,6 +33,7 @@ func (o outcome) known() bool { return len(o.Value) > 0 || o.Failure != nil }
 type failure struct {
 	Text    string
 	Encoded []byte // empty if that was not possible
+	Also    string // the code of a declared error that Encoded does not have
 }
 
 func failed(err error) outcome {
@@ -40,6 +42,9 @@ func failed(err error) outcome {
 	data, _ := place.Encode(err) // without it, the text remains
 	if len(data) <= maxEncodedError {
 		f.Encoded = data
+		f.Also = errorchain.AlsoCode(err)
+	} else {
+		f.Also = placeHooks.DeclaredCode(err)
 	}
 	return outcome{Failure: f}
 }
@@ -60,9 +65,9 @@ func (f *failure) err() error {
 	//lint:ignore SA1019 it is deprecated for users, not for this package
 	stored, err := place.Decode[error](f.Encoded)
 	if err != nil || stored == nil {
-		return errors.New(f.Text)
+		stored = errors.New(f.Text)
 	}
-	return stored
+	return errorchain.Also(stored, f.Also)
 }
 
 func (f *failure) text() string {

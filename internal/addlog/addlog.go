@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -89,14 +90,7 @@ func (a *Attempt) Add(sort, id string, add func() error) error {
 func (a *Attempt) admit(e entry) (skip bool, _ error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.pending == nil {
-		a.pending = map[entry]int{}
-		a.pendingBySort = map[sortHash]int{}
-		for stored := range slices.Chunk(a.stored, entrySize) {
-			a.pending[entry(stored)]++
-			a.pendingBySort[entry(stored).sort()]++
-		}
-	}
+	a.load()
 	switch {
 	case a.pending[e] > 0:
 		a.pending[e]--
@@ -107,6 +101,29 @@ func (a *Attempt) admit(e entry) (skip bool, _ error) {
 		return false, ErrDiverged
 	}
 	return false, nil
+}
+
+// load is called with mu held.
+func (a *Attempt) load() {
+	if a.pending != nil {
+		return
+	}
+	a.pending = map[entry]int{}
+	a.pendingBySort = map[sortHash]int{}
+	for stored := range slices.Chunk(a.stored, entrySize) {
+		a.pending[entry(stored)]++
+		a.pendingBySort[entry(stored).sort()]++
+	}
+}
+
+// Forget lets the work of a sort be added again, because something that the log does not have has canceled it.
+func (a *Attempt) Forget(sort string) {
+	hash := entryOf(sort, "").sort()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.load()
+	maps.DeleteFunc(a.pending, func(e entry, _ int) bool { return e.sort() == hash })
+	delete(a.pendingBySort, hash)
 }
 
 // Transacted notes that a transaction has added work. That cannot be skipped, because the other writes would not be.
@@ -143,10 +160,24 @@ func (a *Attempt) End(s retry.Setback) ([]byte, retry.Setback) {
 			log = append(log, e[:]...)
 		}
 	}
+	if s.Waits() && (len(a.added) > 0 || a.transacted) { // even if it has said that nothing has happened
+		s.Final = false
+	}
 	if s.Waits() && reason != "" {
-		s = retry.Setback{Text: s.Text + " (this counts as a failure, because the attempt " + reason + ")", Final: s.Final}
+		text := s.Text + " (this counts as a failure, because the attempt " + reason + ")"
+		s = retry.Setback{Text: text, Pause: s.After, Final: s.Final}
 	}
 	return log, s
+}
+
+// hasPending reports whether this attempt has left out work of an earlier one. With mu held.
+func (a *Attempt) hasPending() bool {
+	for _, count := range a.pendingBySort {
+		if count > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // repeatedEffect describes an effect that waiting would multiply, or returns "". With mu held.
@@ -155,8 +186,8 @@ func (a *Attempt) repeatedEffect(s retry.Setback) string {
 	switch {
 	case s.Full && !a.limited: // work that fills a queue adds something else in each attempt if it keeps a cursor
 		return ""
-	case a.refused, slices.ContainsFunc(a.added, replaces):
-		return "has added work that differs from that of an earlier one"
+	case a.refused, slices.ContainsFunc(a.added, replaces), a.limited && len(a.added) > 0 && a.hasPending():
+		return "has added work that differs from that of an earlier one; to resume from a cursor, return place.RetryAfter"
 	case a.overflowed:
 		return fmt.Sprintf("has added more than %d posts, jobs and signals", MaxEntries)
 	case a.transacted:

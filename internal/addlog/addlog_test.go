@@ -22,8 +22,8 @@ var setbacks = map[string]retry.Setback{
 	"fails":  {},
 }
 
-// run makes attempts. Each is a list of ids, "call" or "tx", and then its setback. The first letter of an id is its
-// sort. The result has what each attempt has added, "!" for a refusal, and "F" for a failure.
+// run makes attempts. Each is a list of ids, "call", "tx" or "forget", and then its setback. The first letter of an id
+// is its sort. The result has what each attempt has added, "!" for a refusal, and "F" for a failure.
 func run(maxAttempts int, attempts ...string) string {
 	policy := retry.Policy{Attempts: maxAttempts}.OrDefault()
 	var stored []byte
@@ -37,6 +37,8 @@ func run(maxAttempts int, attempts ...string) string {
 			switch {
 			case word == "tx":
 				a.Transacted()
+			case word == "forget":
+				a.Forget("a")
 			case word == "call" && a.WatchesCalls():
 				a.Called()
 			case word != "call":
@@ -78,7 +80,9 @@ func TestAttempts(t *testing.T) {
 		{"other work uses attempts", 2, []string{"a1 waits", "a2 waits", "a3 waits"}, "a1|a2 F|! F"},
 		{"a refusal clears the log", 1, []string{"a1 waits", "a2 fails", "a3 waits"}, "a1|! F|a3"},
 		{"a cursor fills a queue", 0, []string{"a1 full", "a2 full", "a3 waits"}, "a1|a2|a3 F"},
-		{"a cursor moves to other receivers", 1, []string{"a1 waits", "b1 waits"}, "a1|b1"},
+		{"a cursor moves to other receivers", 0, []string{"a1 waits", "b1 waits"}, "a1|b1"},
+		{"other receivers with a limit", 1, []string{"a1 waits", "b1 waits"}, "a1|b1 F"},
+		{"canceled work is added again", 5, []string{"a1 b1 waits", "forget a1 b1 waits", "forget a1 b1 waits"}, "a1 b1|a1|a1"},
 		{"a transaction", 0, []string{"tx waits", "tx notnow"}, "F|F"},
 		{"a call", 0, []string{"call waits"}, ""},
 		{"a call with a limit", 5, []string{"call waits", "call notnow", "call polls"}, "F||"},

@@ -58,6 +58,8 @@ type Setback struct {
 	Permanent bool
 	// After, if it is not 0, is the least time until the next attempt. The attempt is then not a failure.
 	After time.Duration
+	// Pause is the least time until the next attempt after a failure.
+	Pause time.Duration
 	// Asked says that After is from the work's own RetryAfter or NotNow, and not from an error that it has passed on.
 	Asked bool
 	// Blocked says that the work waits for something that may take days: a full queue, an index, or with OtherBuild a
@@ -128,7 +130,7 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 		History: h,
 		Failed:  true,
 		GiveUp:  s.Permanent || s.Crashed || exhausted,
-		Wait:    max(min(wait, left), 1),
+		Wait:    max(min(wait, left), s.Pause, 1),
 	}
 }
 

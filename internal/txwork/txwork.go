@@ -8,6 +8,9 @@ import "time"
 type Work struct {
 	// Size is the memory that it holds until the attempt is over, in bytes.
 	Size int
+	// Name is that of a named job, or "". The work is rolled back if later work of the attempt Replaces its name.
+	Name     string
+	Replaces bool
 	// Write adds its rows, after the function of the transaction has returned nil. It is nil for work that cannot be a
 	// part of the commit. If the outcome is unknown, the transaction then tries to find it out.
 	Write func() error

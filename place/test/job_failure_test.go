@@ -73,20 +73,21 @@ func TestOnFailureGetsTheRealError(t *testing.T) {
 		errs []error
 		want string
 	}{
-		"declined":     {[]error{declined}, "declined"},
-		"bare":         {[]error{errCardDeclined, errCardDeclined}, "declined"},
-		"declared":     {[]error{place.Permanent(errBadCoupon)}, "coupon"},
-		"plain":        {[]error{errors.New("no"), errors.New("no")}, ""},
-		"timeout":      {[]error{errors.New("no"), context.DeadlineExceeded}, "maybe"},
-		"earlier":      {[]error{context.DeadlineExceeded, declined}, "declined maybe"},
-		"throttled":    {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
-		"not cleared":  {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
-		"not hidden":   {[]error{place.NotNow(context.DeadlineExceeded, time.Second), declined}, "declined maybe"},
-		"polled":       {[]error{place.RetryAfter(errors.New("pending"), time.Second), declined}, "declined maybe"},
-		"waited":       {[]error{registry.ErrOffline, declined}, "declined maybe"},
-		"slow":         {[]error{nil, declined}, "declined maybe"},
-		"large":        {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, ""},
-		"unregistered": {[]error{place.Permanent(place.Temporary(errors.New("no")))}, "maybe"},
+		"declined":       {[]error{declined}, "declined"},
+		"bare":           {[]error{errCardDeclined, errCardDeclined}, "declined"},
+		"declared":       {[]error{place.Permanent(errBadCoupon)}, "coupon"},
+		"plain":          {[]error{errors.New("no"), errors.New("no")}, ""},
+		"timeout":        {[]error{errors.New("no"), context.DeadlineExceeded}, "maybe"},
+		"earlier":        {[]error{context.DeadlineExceeded, declined}, "declined maybe"},
+		"throttled":      {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
+		"not cleared":    {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
+		"not hidden":     {[]error{place.NotNow(context.DeadlineExceeded, time.Second), declined}, "declined maybe"},
+		"polled":         {[]error{place.RetryAfter(errors.New("pending"), time.Second), declined}, "declined maybe"},
+		"waited":         {[]error{registry.ErrOffline, declined}, "declined maybe"},
+		"slow":           {[]error{nil, declined}, "declined maybe"},
+		"large":          {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, ""},
+		"large declined": {[]error{place.Permanent(fmt.Errorf("%w: %s", errCardDeclined, strings.Repeat("x", 1<<20)))}, "declined"},
+		"unregistered":   {[]error{place.Permanent(place.Temporary(errors.New("no")))}, "maybe"},
 	}
 	attempts := map[string]*atomic.Int32{}
 	for _, where := range []string{"here/", "worker/"} {
@@ -235,4 +236,40 @@ func TestDeadlineCountsFromWhenAJobIsDue(t *testing.T) {
 		c.Pass(time.Minute)
 		opened.expect(t, "back", "front")
 	}, open, servicetest.FewShards())
+}
+
+func TestExpiryKeepsTheDeclaredError(t *testing.T) {
+	errs := map[string]error{
+		"fails":     errBadCoupon,
+		"throttled": place.NotNow(errCardDeclined, time.Hour),
+	}
+	var reports failureReports
+	job := place.Jobs("charge", func(_ context.Context, name string) error { return errs[name] }, place.Deadline(5*time.Second), reports.option())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return errors.Join(job.Add(self, "fails"), job.Add(self, "throttled")) })
+		c.Pass(time.Minute)
+		reports.expect(t, "fails", "coupon late")
+		reports.expect(t, "throttled", "declined late")
+	}, funds, job, servicetest.FewShards())
+}
+
+func TestDeadlineOfCronCountsFromItsLastTime(t *testing.T) {
+	var ran events
+	cron := func(name, schedule string) place.Placed {
+		return place.Cron(name, schedule, func(context.Context, time.Time) error {
+			ran.add(name)
+			return nil
+		}, place.Deadline(10*time.Minute))
+	}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) { // the clock begins at midnight
+		c.Pass(time.Minute)
+		c.Kill(0)
+		c.Pass(3 * time.Hour)
+		must(t, c.Restart(0))
+		c.Pass(3 * time.Minute)
+		ran.expect(t, "hourly")
+		if letters := allDeadLetters(t, c); len(letters) != 1 || letters[0].Name != "door" {
+			t.Errorf("got the dead letters %+v, want that of the door", letters)
+		}
+	}, funds, cron("door", "0 2 * * *"), cron("hourly", "0 * * * *"))
 }

@@ -3,11 +3,14 @@
 package place_test
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -164,6 +167,14 @@ func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
 		"transaction": func(ctx context.Context, key string) error {
 			return database.Update(ctx, func(tx *db.Tx) error { return place.PostTx(tx, funds.Of(key), creditCent{}) })
 		},
+		"nested": func(ctx context.Context, key string) error {
+			relay := newPostedTurn(func(_ *fund, self *banyan.Self) error {
+				_, err := banyan.Call(self, funds.Of(key), deposit{Cents: 1})
+				return errors.Join(err, registry.ErrOffline)
+			})
+			_, err := banyan.Call(ctx, funds.Of("relay/"+key), handle[fund]{relay.ID})
+			return err
+		},
 		"saved": func(ctx context.Context, key string) error {
 			if _, err := banyan.Call(ctx, savedFunds.Of(key), deposit{Cents: 1}); err != nil {
 				return err
@@ -187,7 +198,7 @@ func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
 			must(t, thrice.Enqueue(c.On(0), "thrice/"+effect))
 		}
 		c.Pass(time.Hour)
-		for _, effect := range []string{"time", "call", "transaction"} {
+		for _, effect := range []string{"time", "call", "transaction", "nested"} {
 			expectCents(t, c.On(0), "once/"+effect, 1)
 			expectCents(t, c.On(0), "thrice/"+effect, 3)
 		}
@@ -200,6 +211,109 @@ func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
 			t.Errorf("got the dead letters %+v, want %d with their reasons", letters, 2*len(effects))
 		}
 	}, funds, savedFunds, once, thrice, servicetest.FewShards())
+}
+
+// These jobs add their work for another receiver in each attempt, or in a way that is not a plain post.
+func TestWaitingDoesNotMultiplyRunsAndSignals(t *testing.T) {
+	const ping workflow.Signal[int] = "ping"
+	var database *db.DB
+	var got events
+	flow := workflow.Define("count", func(r *workflow.Run, name string) (int, error) {
+		for i := 0; ; i++ {
+			round := r.Scope(fmt.Sprint(i))
+			_, err := workflow.Step(round, "note", func(context.Context, int) (bool, error) {
+				got.add(name)
+				return true, nil
+			}, 0)
+			if err == nil && name == "signal" {
+				_, err = workflow.Await(round, ping, 0)
+			}
+			if err != nil || name != "signal" {
+				return 0, err
+			}
+		}
+	}, workflow.Keep(5*time.Minute))
+	effects := map[string]func(context.Context) error{
+		"fixed":  func(ctx context.Context) error { return flow.Start(ctx, "fixed", "fixed") },
+		"random": func(ctx context.Context) error { return flow.Start(ctx, rand.Text(), "random") },
+		"signal": func(ctx context.Context) error {
+			return database.View(ctx, func(tx *db.Tx) error { return ping.Send(tx.Context(), flow.Of("signal"), 1) })
+		},
+	}
+	job := place.Jobs("notify", func(ctx context.Context, effect string) error {
+		return cmp.Or(effects[effect](ctx), registry.ErrOffline)
+	}, place.MaxAttempts(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		database = c.Service(0).DB
+		must(t, flow.Start(c.On(0), "signal", "signal"))
+		for effect := range effects {
+			must(t, job.Enqueue(c.On(0), effect))
+		}
+		c.Pass(time.Hour)
+		if all, want := slices.Sorted(slices.Values(got.all())), []string{"fixed", "random", "signal", "signal"}; !slices.Equal(all, want) {
+			t.Errorf("got %q, want %q", all, want)
+		}
+	}, funds, job, flow, servicetest.FewShards())
+}
+
+func TestWaitingLosesNoNamedJob(t *testing.T) {
+	var database *db.DB
+	var ran events
+	named := ran.job("named")
+	inTx := map[string]func(context.Context, func(*db.Tx) error) error{
+		"update": func(ctx context.Context, f func(*db.Tx) error) error { return database.Update(ctx, f) },
+		"view":   func(ctx context.Context, f func(*db.Tx) error) error { return database.View(ctx, f) },
+	}
+	var waited sync.Map
+	job := place.Jobs("schedule", func(ctx context.Context, name string) (err error) {
+		_, again := waited.LoadOrStore(name, true)
+		arg := name
+		if run := inTx[name]; run != nil {
+			err = run(ctx, func(tx *db.Tx) error { return named.Cancel(tx.Context(), name) })
+		} else if again {
+			arg = "changed"
+		}
+		err = errors.Join(err, named.Enqueue(ctx, arg, place.Named(name), place.After(time.Minute)))
+		if err != nil || again {
+			return err
+		}
+		return registry.ErrOffline
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		database = c.Service(0).DB
+		for _, name := range []string{"update", "view", "argument"} {
+			must(t, job.Enqueue(c.On(0), name))
+		}
+		c.Pass(5 * time.Minute)
+		if all, want := slices.Sorted(slices.Values(ran.all())), []string{"changed", "update", "view"}; !slices.Equal(all, want) {
+			t.Errorf("got %q, want %q", all, want)
+		}
+	}, funds, job, named, servicetest.FewShards())
+}
+
+func TestNotNowAfterAnEffect(t *testing.T) {
+	var database *db.DB
+	var reports failureReports
+	var attempts atomic.Int32
+	job := place.Jobs("charge", func(ctx context.Context, key string) (err error) {
+		if key == "post" {
+			err = place.Post(ctx, funds.Of(key), creditCent{})
+		} else {
+			attempts.Add(1)
+			err = database.Update(ctx, func(tx *db.Tx) error { return place.Post(tx.Context(), funds.Of(key), creditCent{}) })
+		}
+		return cmp.Or(err, place.NotNow(errRateLimit, time.Hour))
+	}, place.Deadline(90*time.Minute), reports.option())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		database = c.Service(0).DB
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return errors.Join(job.Add(self, "post"), job.Add(self, "transaction")) })
+		c.Pass(2 * time.Hour)
+		reports.expect(t, "post", "late maybe")
+		reports.expect(t, "transaction", "late maybe")
+		if attempts.Load() != 2 {
+			t.Errorf("got %d attempts, want one in each hour", attempts.Load())
+		}
+	}, funds, job, servicetest.FewShards())
 }
 
 func TestWaitingReminderIsListed(t *testing.T) {

@@ -83,7 +83,7 @@ func TestFinishedTurnsLeaveNoRows(t *testing.T) {
 	for _, work := range []string{"post", "reminder", "job", "step"} {
 		t.Run(work, func(t *testing.T) {
 			s := newTurnStarters()
-			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			servicetest.Run(t, 2, func(c *servicetest.Cluster) { // a single node cannot skip idle time
 				m := newPostedTurn(func(_ *fund, self *banyan.Self) error { return depositOne(self) })
 				sizeAfter := func(round int) (rows, size int) {
 					inTurn(t, c, funds.Of("sender"), func(self *banyan.Self) (err error) {
@@ -178,9 +178,12 @@ func TestTrailOfCalledHandlerExpires(t *testing.T) {
 			m := newPostedTurn(func(_ *fund, self *banyan.Self) error {
 				return errors.Join(depositOne(self), place.Temporary(errDeclined))
 			})
-			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 				inTurn(t, c, funds.Of("sender"), func(self *banyan.Self) error { return s.start(self, work, "a", m) })
 				c.Pass(time.Hour)
+				if work == "step" { // a parked run would wake each hour
+					must(t, s.flow.Of("a").Abandon(c.On(0)))
+				}
 				if len(storedRowsWhere(t, c.On(0), shardrows.Row.IsTrail)) == 0 {
 					t.Fatal("the handler has no trail")
 				}

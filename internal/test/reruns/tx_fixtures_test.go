@@ -29,10 +29,11 @@ type txWorld struct {
 	rows *db.Table[string, int]
 	log  onenode.Log
 
-	note *place.Job[string] // records its argument and its id
-	work *place.Job[string] // calls body
-	sum  *workflow.Workflow[int, int]
-	body func(context.Context) error
+	note   *place.Job[string] // records its argument and its id
+	urgent *place.Job[string] // likewise, with a deadline of a minute
+	work   *place.Job[string] // calls body
+	sum    *workflow.Workflow[int, int]
+	body   func(context.Context) error
 
 	mu  sync.Mutex
 	ran map[string][]string // the ids, by argument
@@ -42,17 +43,19 @@ const addend workflow.Signal[int] = "addend"
 
 func runTxWorld(t *testing.T, nodes int, f func(*txWorld)) {
 	w := &txWorld{t: t, ran: map[string][]string{}}
-	w.note = place.Jobs("note", func(ctx context.Context, arg string) error {
+	record := func(ctx context.Context, arg string) error {
 		w.record(arg, place.JobID(ctx))
 		return nil
-	}, place.LimitBy(func(arg string) string { return arg }, 1))
+	}
+	w.note = place.Jobs("note", record, place.LimitBy(func(arg string) string { return arg }, 1))
+	w.urgent = place.Jobs("urgent", record, place.Deadline(time.Minute))
 	w.work = place.Jobs("work", func(ctx context.Context, _ string) error { return w.body(ctx) })
 	w.sum = workflow.Define("sum", w.addUp)
 	servicetest.RunService(t, nodes, func(c *servicetest.Cluster) {
 		w.c, w.ctx = c, c.On(0)
 		w.use(c.Service(0).DB)
 		f(w)
-	}, wallets, orders, w.note, w.work, w.sum, servicetest.FewShards(),
+	}, wallets, orders, w.note, w.urgent, w.work, w.sum, servicetest.FewShards(),
 		service.With(banyan.WithLogger(slog.New(slog.NewTextHandler(&w.log, nil)))))
 }
 

@@ -151,6 +151,68 @@ func TestTxJobOptions(t *testing.T) {
 	})
 }
 
+func TestTxReplacesItsOwnNamedJobs(t *testing.T) {
+	runTxWorld(t, 3, func(w *txWorld) {
+		for _, run := range []func(context.Context, func(*db.Tx) error) error{w.db.Update, w.db.View} {
+			must(t, run(w.ctx, func(tx *db.Tx) error {
+				ctx := tx.Context()
+				err := errors.Join(
+					w.note.Enqueue(ctx, "canceled", place.Named("a")), w.note.Cancel(ctx, "a"),
+					w.note.Enqueue(ctx, "old", place.Named("b")), w.note.Enqueue(ctx, "new", place.Named("b")))
+				w.expect(run(ctx, func(tx *db.Tx) error { return errors.Join(w.note.Cancel(tx.Context(), "b"), errDeclined) }), errDeclined)
+				return err
+			}))
+			w.expectRuns("canceled", 0)
+			w.expectRuns("old", 0)
+			w.expectRuns("new", 1)
+		}
+	})
+}
+
+func TestTxJobIsDueFromItsCommit(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		must(t, place.At("").PauseJobs(w.ctx, place.AllWork))
+		w.c.Pass(time.Second)
+		must(t, w.db.Update(w.ctx, func(tx *db.Tx) error {
+			return errors.Join(
+				w.urgent.EnqueueOnce(tx.Context(), place.Once("k"), "keyed"),
+				w.urgent.Enqueue(tx.Context(), "named", place.Named("a")),
+				w.note.Enqueue(tx.Context(), "delayed", place.Named("b"), place.After(4*time.Minute)))
+		}))
+		w.c.Pass(5 * time.Minute)
+		must(t, place.At("").ResumeJobs(w.ctx, place.AllWork))
+		w.c.Pass(10 * time.Second)
+		w.expectRuns("keyed", 0)
+		w.expectRuns("named", 0)
+		w.expectRuns("delayed", 1)
+	})
+}
+
+// Run it with the race detector.
+func TestTxWorkOfGoroutineKeepsCallbacks(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		const each = 200
+		var called atomic.Int32
+		w.body = func(ctx context.Context) error {
+			return w.db.Update(ctx, func(tx *db.Tx) error {
+				var posts sync.WaitGroup
+				defer posts.Wait()
+				ctx := tx.Context()
+				for range each {
+					posts.Go(func() { w.expect(gift(ctx, "a"), nil) })
+					tx.OnCommit(func() { called.Add(1) })
+				}
+				return nil
+			})
+		}
+		must(t, w.work.Enqueue(w.ctx, ""))
+		w.expectGifts("a", each)
+		if called.Load() != each {
+			t.Errorf("%d of %d callbacks have run", called.Load(), each)
+		}
+	})
+}
+
 func TestTxSharesKeysWithCalls(t *testing.T) {
 	runTxWorld(t, 1, func(w *txWorld) {
 		once := func(key, arg string) func(context.Context) error {

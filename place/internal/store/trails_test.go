@@ -84,7 +84,9 @@ func TestTrailIsDroppedAtEachStepOfSplit(t *testing.T) {
 			post := Item{To: "k", Key: "key", ToSpace: s.Address().Space, ToSlot: s.Address().Slot}
 			for i, step := range []func() error{
 				func() error { return split.Copy(t.Context()) },
-				func() error { return errors.Join(split.setFence(t.Context(), sealedToken), split.replay(t.Context(), true)) },
+				func() error {
+					return errors.Join(split.setFence(t.Context(), sealedToken), split.replay(t.Context(), true))
+				},
 				func() error { return split.Finish(t.Context()) },
 				func() error { return split.Drop(t.Context()) },
 				func() error { return nil },

@@ -47,8 +47,8 @@ var charges = place.Jobs("charge", func(ctx context.Context, inv Invoice) error 
 		return place.Permanent(err)
 	case errors.Is(err, ErrThrottled): // a 429
 		return place.NotNow(err, time.Minute)
-	case err != nil:
-		return err
+	case err != nil: // such as a 502: the bank may have charged
+		return place.Temporary(err)
 	}
 	return place.Reply(ctx, Charged{inv.Number, id})
 },
