@@ -54,7 +54,7 @@ func TestPassedOnRetryAfterKeepsIDs(t *testing.T) {
 				before := len(ids.all())
 				must(t, billing.Enqueue(c.On(0), ""))
 				c.Pass(5 * time.Second)
-				if got := ids.all()[before:]; len(got) != 3 || len(slices.Compact(got)) != want.ids {
+				if got := ids.all()[before:]; len(got) != want.ids || len(slices.Compact(got)) != want.ids {
 					t.Errorf("%s, node %d: got the ids %v, want %d different ones", name, node, got, want.ids)
 				}
 			}
