@@ -61,6 +61,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkReads, a.checkQueries, a.checkLogs,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
+		a.checkTransactions, a.checkAdded, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
 	} {
 		check()
 	}
@@ -199,6 +200,10 @@ func (a *analysis) mayRepeat(t token) bool {
 		}
 		// Each round of a job that asks to be retried adds work of its own.
 		if above.has(Keyless) && slices.ContainsFunc(a.effectsByOp[above], endsRound) {
+			return true
+		}
+		// A receiver handles a post or a signal as often as it was added, which checkAdded checks.
+		if above.has(Keyless) && above.Do != Enqueue && len(a.effectsByOp[above]) > above.times() {
 			return true
 		}
 		if a.outlivedReceipt(above) {

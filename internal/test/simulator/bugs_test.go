@@ -51,6 +51,18 @@ func rerun(fits func(*Op) bool) func(*plan, *Op) bool {
 	}
 }
 
+// endingIn selects the ops with a verb that have an outcome.
+func endingIn(do Verb, o Outcome) func(*plan, *Op) bool {
+	return func(_ *plan, op *Op) bool { return op.Do == do && slices.Contains(op.Outcomes, o) }
+}
+
+// beforeWait selects the ops with a verb that a job adds without a key, before it returns NotNow.
+func beforeWait(do Verb) func(*plan, *Op) bool {
+	return func(p *plan, op *Op) bool {
+		return op.Do == do && op.has(Keyless) && endingIn(Enqueue, NotNow)(p, p.causeOf(op))
+	}
+}
+
 func bug(file, correct, broken string, needs func(*Scenario) bool, symptoms ...Symptom) injectedBug {
 	return injectedBug{inject.Bug{File: file, Correct: correct, Broken: broken}, symptoms, needs}
 }
@@ -75,11 +87,57 @@ var injectedBugs = map[string]injectedBug{
 
 	// Sagas.
 	"failed-step-is-not-undone": bug("workflow/entry.go",
-		"maybe || e.undoneByID()", "maybe || e.undoneByID()\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",
+		"e.undoneByID() && !how.NotNow",
+		"e.undoneByID() && !how.NotNow\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",
 		having(2, func(_ *plan, op *Op) bool { return op.undoneByID() && slices.Contains(op.Outcomes, Permanent) }), notUndone),
 	"timeout-ignores-outbox": bug("workflow/state_timeout.go",
 		"case slices.ContainsFunc(w.signals(), mayArrive()):", "case !BUG && slices.ContainsFunc(w.signals(), mayArrive()):",
 		having(1, func(p *plan, op *Op) bool { return op.Do == Signal && p.op(runToken(op.To)).ID == op.ID-1 }), commitLost),
+
+	// Waiting, deadlines and doubt.
+	"wait-repeats-posts": bug("internal/addlog/addlog.go",
+		"case s.Waits() && len(a.added) > 0:", "case s.Waits() && len(a.added) > 0 && !BUG:",
+		having(2, beforeWait(Post)), tookEffectTwice),
+	"not-now-begins-new-ids": bug("place/retry.go",
+		"s.Blocked = s.NotNow || s.Full", "s.Blocked = s.NotNow && !BUG || s.Full",
+		having(2, beforeWait(Enqueue)), chargedTwice),
+	"not-now-leaves-doubt": bug("place/error_doubt.go",
+		"if e.after > 0 && !e.notNow {", "if e.after > 0 && (BUG || !e.notNow) {",
+		having(3, endingIn(Activity, NotNow)), wrongDoubt, ranAfterCancel),
+	"not-now-clears-doubt": bug("place/job_failure.go",
+		"if !answered || p.Doubt == store.InDoubt ||", "if !answered || p.Doubt == store.InDoubt && !(BUG && result.Setback.NotNow) ||",
+		having(1, func(_ *plan, op *Op) bool {
+			return op.To == charge && slices.Equal(op.Outcomes, []Outcome{Temporary, NotNow, Permanent})
+		}), wrongDoubt),
+	"waiting-call-leaves-no-doubt": bug("workflow/entry.go",
+		"reached := !isCall || !s.unsent", "reached := !isCall || !BUG && !s.unsent",
+		having(1, func(p *plan, op *Op) bool { return p.isStep(op) && endingIn(Call, NotNow)(p, op) }), booksDiffer),
+	"job-ignores-deadline": bug("place/job_deadline.go",
+		"if d.job.deadline <= 0 ||", "if BUG || d.job.deadline <= 0 ||",
+		func(s *Scenario) bool { return s.sets(mail, deadlineOption) }, wrongRetry),
+	"step-ignores-deadline": bug("workflow/policy.go",
+		"p.deadline = cmp.Or(o.p.deadline, p.deadline)", "if !BUG { p.deadline = cmp.Or(o.p.deadline, p.deadline) }",
+		having(2, func(_ *plan, op *Op) bool { return op.has(Expiring) }), wrongRetry),
+	"undo-gives-up-early": bug("workflow/policy.go",
+		"if e.isUndo() && p.attempts == 0", "if !BUG && e.isUndo() && p.attempts == 0",
+		func(s *Scenario) bool {
+			outage := func(p *plan, op *Op) bool { return p.isUndo(op) && op.has(Always) && op.has(Network) }
+			return s.Steps[len(s.Steps)-1].At > 12*minute && having(1, outage)(s)
+		}, wrongRetry),
+	"acceptance-is-ignored": bug("workflow/state_timeout.go",
+		"if err != nil || !accepted {", "if err != nil || !accepted || BUG {",
+		func(s *Scenario) bool { return s.does(acceptCommand) && s.does(restoreClusterCommand) }, wrongRefusal, errorLogged),
+	"on-failure-gets-only-text": bug("place/job_failure.go",
+		"if undecodable != nil || err == nil {", "if BUG || undecodable != nil || err == nil {",
+		having(2, func(_ *plan, op *Op) bool { return op.To == charge && op.has(Declared) }), wrongReply),
+
+	// Transactions.
+	"post-ignores-its-transaction": bug("place/post_tx.go",
+		"if replaced == nil && !inTx(ctx) {", "if replaced == nil && (BUG || !inTx(ctx)) {",
+		having(2, func(_ *plan, op *Op) bool { return op.Do == Post && op.has(Contended) }), tookEffectTwice, uncommittedCause),
+	"turn-keeps-work-of-rollback": bug("place/post_tx.go",
+		"case txwork.RolledBack:\n\t\treturn nil", "case txwork.RolledBack:\nif !BUG { return nil }",
+		having(2, func(p *plan, op *Op) bool { return op.has(RolledBack) && p.senderOf(op) != "" }), tookEffectTwice, uncommittedCause),
 
 	// Logs, and messages for entities that exist.
 	"deletion-of-entry-is-not-announced": bug("place/internal/store/log_edit.go",

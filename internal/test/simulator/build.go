@@ -163,8 +163,8 @@ func declareRich[F fields[F], E any](w *world, b *build, header E, dropped strin
 	given := slices.Concat(declareIndexes[F](w, b), declareJournal[F](w, b, dropped))
 	b.accounts.kind = declareKind(account, append(given, place.Transactional())...)
 
-	onFailure := place.OnFailure(func(m Message, _ error) posted[*Rich[F], E] {
-		return posted[*Rich[F], E]{Message{Token: m.Token, Failed: true}, header}
+	onFailure := place.OnFailure(func(m Message, err error) posted[*Rich[F], E] {
+		return posted[*Rich[F], E]{w.reportFailure(m, err), header}
 	})
 	w.declareJob(b, charge, onFailure)
 }

@@ -42,6 +42,7 @@ func (a *analysis) checkCourse(r *run, start *Op) {
 func (a *analysis) healthy(r *run, start *Op) bool {
 	for op := range start.all() {
 		fails := op.Do == Fail || op.Do == Crash || op.Do == Claim || len(op.Outcomes) > 0
+		fails = fails || a.mayExpire(op, Duration(r.info.Finished.Sub(firstStep)))
 		if fails || a.anyRunOf(op, func(r *run) bool { return r.controlled || r.deleted }) {
 			return false
 		}

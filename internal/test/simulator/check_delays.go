@@ -191,7 +191,7 @@ func (a *analysis) consumerBusy(late *execution, due Duration) bool {
 			return true
 		}
 		until := other.period.to
-		if other.ownRetryAfter() {
+		if other.own && other.delays() {
 			until += retryDelay
 		}
 		if other.node == late.node {

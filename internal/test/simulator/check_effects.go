@@ -21,7 +21,6 @@ func (a *analysis) checkEffects() {
 		}
 		if e.err != nil {
 			a.checkFailure(e)
-			continue
 		}
 		if !a.durable(e) {
 			continue
@@ -42,6 +41,8 @@ func (a *analysis) checkEffects() {
 // durable reports whether a successful effect counts: its turn has committed, or no restore has undone it.
 func (a *analysis) durable(e *effect) bool {
 	switch {
+	case !e.bound && a.final.commits[e.id]: // also if the outcome of its transaction was unknown
+		return true
 	case !e.succeeded():
 		return false
 	case e.op.Do == Answer:
@@ -72,6 +73,7 @@ func (a *analysis) checkFailure(e *effect) {
 	}
 	full := errors.Is(e.err, place.ErrOutboxFull) && (a.scenario.Limits.PerSender > 0 || a.scenario.Limits.Memory > 0)
 	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || full || a.isBeyondPositions(e.op, e.err)
+	explained = explained || e.hasDiverged()
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
 	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))
 	from := e.period.from
@@ -267,6 +269,7 @@ func (a *analysis) revocation(e *effect) (revoked bool, by Duration) {
 			continue
 		}
 		switch {
+		case other.op.has(RolledBack), other.op.has(Transacted) && other.bound && other.err != nil:
 		case !e.bound && !other.bound: // they may overlap, and one that has failed may have taken effect
 			revoked = revoked || other.op.To == e.op.To
 		case !e.bound || !other.bound || other.by.process != e.by.process:

@@ -83,6 +83,28 @@ func (a *analysis) checkAlarmed(probes []probe) {
 	}
 }
 
+// workFailing is the alarm for work that has failed eight times.
+const workFailing = "work keeps failing"
+
+// checkUndoAlarm checks that an undo which keeps failing raises an alarm, since it does not park its run for days.
+func (a *analysis) checkUndoAlarm() {
+	const failingAttempts = 8
+	if !a.scenario.Alarms || slices.ContainsFunc(a.alarms, func(x alarm) bool { return x.kind == workFailing }) {
+		return
+	}
+	for _, e := range a.executions {
+		if e.role != stepRole || !a.plan.isUndo(e.op) || e.attempt != failingAttempts || !e.failed() {
+			continue
+		}
+		failsLater := slices.ContainsFunc(a.byToken[e.token], func(later *execution) bool {
+			return later.attempt > e.attempt && later.period.from > e.period.to+lasting
+		})
+		if failsLater && a.idle(e.period.from, e.period.to+lasting) {
+			a.report(missingAlarm, []string{workFailing}, "%v is attempt %d at an undo", e, e.attempt)
+		}
+	}
+}
+
 // meaningful is false for the alarms that measure the real machine, or the whole test process.
 func (x alarm) meaningful() bool {
 	real := []sysmon.Kind{sysmon.SlowNode, sysmon.SlowGC, sysmon.Memory, sysmon.GoroutineLeak, sysmon.HotProcess, sysmon.ClockJump}
@@ -91,7 +113,7 @@ func (x alarm) meaningful() bool {
 
 // aboutWork reports whether it describes work that a program has left, which is true also without a fault.
 func (x alarm) aboutWork() bool {
-	return slices.Contains([]sysmon.Kind{"workflow runs are parked", "dead letters", "consumer is behind", "work keeps failing",
+	return slices.Contains([]sysmon.Kind{"workflow runs are parked", "dead letters", "consumer is behind", workFailing,
 		"work is paused"}, x.kind)
 }
 
@@ -104,7 +126,8 @@ func (a *analysis) checkQuiet() {
 	seen := map[string]bool{}
 	for _, r := range a.errorLogs {
 		afterRestore := slices.ContainsFunc(a.restores, func(x *restore) bool { return x.cluster && x.restoring < r.at })
-		if afterRestore && strings.Contains(r.text, "may have lost its signal") { // a run parks when its wait is due
+		accepted := a.acceptedAt(r.at) < r.at-recovery
+		if afterRestore && !accepted && strings.Contains(r.text, lostSignal) { // a run parks when its wait is due
 			continue
 		}
 		if !seen[r.message] && a.calm(r.at, r.at) {

@@ -52,12 +52,17 @@ func (a *analysis) checkWait(e, next *execution) {
 	if !e.waits() || e.canceled || next.period.from < e.period.to {
 		return
 	}
+	if e.mayNotWait && !e.ownRetryAfter() {
+		a.checkCountedWait(e, next)
+		return
+	}
 	if next.attempt > e.attempt {
 		a.report(wrongRetry, a.factsOf(e.token), "%v has used up an attempt with %v", e, e.err)
 	}
 	hurried := e.role == stepRole && a.retries > 0 // by the operator
+	hurried = hurried || a.renewedAt(e) <= next.period.from && a.mayExpire(e.op, next.period.from)
 	early := next.period.from-e.period.to < retryDelay-millisecond
-	if e.directive == RetryAfter && early && !hurried && !a.answerMayBeLost(e) {
+	if e.delays() && early && !hurried && !a.answerMayBeLost(e) {
 		a.report(wrongRetry, a.factsOf(e.token), "%v has asked for a pause of %v, but there is %v", e, retryDelay, next)
 	}
 }
@@ -72,7 +77,7 @@ func (a *analysis) answerMayBeLost(e *execution) bool {
 
 // retryPolicy returns the limits of a job or a step. Zero means none.
 func (w *world) retryPolicy(op *Op) (attempts int, length Duration) {
-	const defaultAttempts = 20
+	const defaultAttempts, undoAttempts = 20, 5000
 	if op.has(Hasty) {
 		attempts = hastyAttempts
 	}
@@ -84,6 +89,9 @@ func (w *world) retryPolicy(op *Op) (attempts int, length Duration) {
 	}
 	byCount, counted := w.scenario.setting(w.plan.workOf(op), "MaxAttempts")
 	byTime, timed := w.scenario.setting(w.plan.workOf(op), "RetryFor")
+	if !counted && !timed && w.plan.isUndo(op) {
+		return undoAttempts, 0
+	}
 	if !counted && !timed {
 		return defaultAttempts, 0
 	}
@@ -93,7 +101,7 @@ func (w *world) retryPolicy(op *Op) (attempts int, length Duration) {
 // gaveUpEarly reports whether a job or a step that was given up with an error had retries left. mu must be held.
 func (w *world) gaveUpEarly(t token, text string) bool {
 	list := w.byToken[t]
-	if len(list) == 0 || w.scenario.shiftsClocks() {
+	if len(list) == 0 || w.scenario.shiftsClocks() || saysExpired(text) {
 		return false
 	}
 	attempts, length := w.retryPolicy(list[0].op)
@@ -105,7 +113,7 @@ func (w *world) gaveUpEarly(t token, text string) bool {
 		if permanent || !w.onlyBuildsDiffer(list[0].period.from, e.period.to) {
 			return false
 		}
-		if !e.waits() {
+		if !e.waits() || e.mayNotWait {
 			failures++
 			firstFailure = min(firstFailure, e.period.to)
 		}
@@ -126,12 +134,14 @@ func (w *world) gaveUpEarly(t token, text string) bool {
 // checkGivenUpSteps is called with mu held, after each poll.
 func (w *world) checkGivenUpSteps(r *run) {
 	for _, step := range r.info.Steps {
+		w.checkStepDoubt(r, step)
 		if step.State != "failed" && step.State != "blocked" || step.Kind != "step" && step.Kind != "call" {
 			continue
 		}
 		t := w.plan.attemptToken(step)
+		w.checkExpiry(t, step.Error, now())
 		switch {
-		case saysNotUnderstood(step.Error):
+		case saysNotUnderstood(step.Error) && !saysExpired(step.Error) && !w.countsItsWait(t, step.Error):
 			w.fail(innocentGivenUp, []string{otherBuild, "run"}, "%s of %v is %s: %s", t, r.ref, step.State, step.Error)
 		case step.State == "blocked" && w.plan.op(t).undoneByID() && !r.controlled && len(w.deaths) == 0 && w.unharmed(0, now()):
 			w.fail(wrongRefusal, w.factsOf(t), "%s needs no outcome, and has parked %v: %s", t, r.ref, step.Error)

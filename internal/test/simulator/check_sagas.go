@@ -68,6 +68,9 @@ func (e *effect) committedBy() Duration {
 	if e.bound {
 		return e.by.confirmed
 	}
+	if e.err != nil {
+		return never
+	}
 	return e.period.to
 }
 

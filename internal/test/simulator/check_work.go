@@ -106,7 +106,9 @@ func (a *analysis) checkCleanup(r *run, op *Op) {
 	if len(a.continued[r.token.below(function, 0)]) == 0 || len(op.Body) == 0 || op.Body[0].Do != Activity {
 		return
 	}
-	if t := r.token.below(op.Body[0], 0); len(a.byToken[t]) == 0 && a.unharmed(0, now()) {
+	t := r.token.below(op.Body[0], 0)
+	expired := a.mayExpire(op.Body[0], a.results[t].at)
+	if len(a.byToken[t]) == 0 && a.unharmed(0, now()) && !expired {
 		a.report(booksDiffer, a.runFacts(r), "%v has %s without its cleanup %s", r.ref, r.info.Status, t)
 	}
 }
@@ -121,6 +123,9 @@ func (a *analysis) checkStep(r *run, op *Op, t token, completed bool) {
 	facts := func() []string { return append(a.runFacts(r), a.factsOf(t)...) }
 	if completed && !op.optional() && !a.mayHaveEffect(t) {
 		a.report(booksDiffer, facts(), "%v has completed without %s", r.ref, t)
+	}
+	if op.Do == Call {
+		a.checkCallAnswered(r, op, t)
 	}
 	if op.Undo == nil {
 		return
@@ -302,6 +307,7 @@ func (a *analysis) checkDeadLetters() {
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
 		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed) || a.isStaleReference(l.err)
+		guilty = guilty || a.countsItsWait(l.token, l.err)
 		if !guilty && !a.metStoppedTree(l.err, l.failed) && a.onlyPoison(l.failed-retries, l.failed) {
 			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}

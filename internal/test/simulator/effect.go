@@ -61,7 +61,7 @@ func (a actor) performAll(ops []*Op, parent token) error {
 // isFinal reports whether a repeat of an effect would get the same error.
 func isFinal(err error) bool {
 	final := []error{errRefused, place.ErrTaken, place.ErrKeyReused, place.ErrNoEntity, place.ErrNoEntry, banyan.ErrReplyLost,
-		workflow.ErrFinished, workflow.ErrNotFound}
+		workflow.ErrFinished, workflow.ErrNotFound, errRolledBack}
 	for _, target := range final {
 		if errors.Is(err, target) {
 			return true
@@ -122,12 +122,20 @@ func (a actor) perform(op *Op, t token) *effect {
 	e.bound = a.self != nil && op.Do != Call && op.Do != Erase || op.Do == Answer
 	w.locked(func() {
 		w.effects = append(w.effects, e)
+		e.id = len(w.effects)
+		w.noteDue(op)
 		if op.has(SlowStart) && !w.fixed {
 			_, key := splitAddress(e.to)
 			w.slowStarts[key] = op.Takes
 		}
 	})
-	reply, err := a.cause(e, a.message(e))
+	var reply Reply
+	var err error
+	if op.has(Transacted) {
+		err = a.transact(e, a.message(e))
+	} else {
+		reply, err = a.cause(e, a.message(e))
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if a.node.state == nodeGone && err == nil { // nobody hears what a killed node says
@@ -136,6 +144,7 @@ func (a actor) perform(op *Op, t token) *effect {
 	e.period.to = now()
 	e.reply = reply
 	e.err = err
+	w.noteAddition(e)
 	if err == nil {
 		w.confirm(reply.Execution, byReply)
 	}
@@ -148,6 +157,9 @@ func (a actor) perform(op *Op, t token) *effect {
 	}
 	if err != nil && op.resolves() && !isFinal(err) { // the error spreads to the callers
 		w.noises = append(w.noises, &period{now(), now(), "stale reference"})
+	}
+	if err != nil && !isFinal(err) && w.cutByDeadline(w.plan.causeOf(op)) {
+		w.noises = append(w.noises, &period{now(), now(), deadlineOption})
 	}
 	w.tracef("%v: %d, %v", e, reply.Execution, err)
 	return e
@@ -177,7 +189,7 @@ const naturalPrefix = "invoice-"
 
 // key returns the idempotency key of a token. An empty one means none.
 func (a actor) key(t token) banyan.CallOption {
-	if a.keyPrefix == "" {
+	if a.keyPrefix == "" || a.node.w.plan.op(t).has(Keyless) {
 		return place.Once("")
 	}
 	if a.node.w.plan.op(t).has(Natural) {
@@ -254,7 +266,7 @@ func (a actor) post(to process, key string, op *Op, m Message) error {
 func (a actor) enqueue(job *place.Job[Message], op *Op, m Message) error {
 	opts := postOptions(op, m.Token)
 	switch {
-	case a.self != nil:
+	case a.self != nil && !op.has(Transacted):
 		return job.Add(a.self, m, opts...)
 	case a.keyPrefix != "" && !op.has(Keyless):
 		return job.EnqueueOnce(a.ctx, a.key(m.Token), m, opts...)

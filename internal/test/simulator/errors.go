@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -26,14 +27,18 @@ var (
 
 // meaning is what the error of an execution asks for.
 type meaning struct {
-	// directive is the outermost of RetryAfter and Permanent, or "". own is false if it comes from a callee.
+	// directive is the outermost of RetryAfter, NotNow and Permanent, or Offline, or "".
+	// own is false if it comes from a callee.
 	directive Outcome
 	own       bool
-	// doubt means that the error of a call, as it is passed on, must put a step in doubt.
+	// doubt means that the error must put a job or a step in doubt.
 	doubt bool
 }
 
 func (m meaning) ownRetryAfter() bool { return m.own && m.directive == RetryAfter }
+
+// delays reports whether the next attempt must wait for retryDelay.
+func (m meaning) delays() bool { return m.directive == RetryAfter || m.directive == NotNow }
 
 func mark(err error, with Outcome) error {
 	switch with {
@@ -41,35 +46,57 @@ func mark(err error, with Outcome) error {
 		return place.Temporary(err)
 	case RetryAfter:
 		return place.RetryAfter(err, retryDelay.std())
+	case NotNow:
+		return place.NotNow(err, retryDelay.std())
 	case Permanent:
 		return place.Permanent(err)
 	}
 	return err
 }
 
-func isDirective(mark Outcome) bool { return mark == RetryAfter || mark == Permanent }
+func isDirective(mark Outcome) bool { return mark == RetryAfter || mark == NotNow || mark == Permanent }
 
 func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == RetryAfter }
 
+// isChain reports whether chainOf builds the error of an outcome.
+func isChain(o Outcome) bool { return o == Unmarked || slices.Contains(allMarks, o) }
+
+// marks returns those of the error of chainOf, the outermost first.
+func (e *execution) marks() []Outcome { return append([]Outcome{e.outcome}, e.op.Marks...) }
+
+// meaningOfChain returns the meaning of the error of chainOf.
+func (e *execution) meaningOfChain() meaning {
+	marks := e.marks()
+	m := meaning{doubt: e.op.has(Network) || slices.ContainsFunc(marks, leavesDoubt)}
+	if i := slices.IndexFunc(marks, isDirective); i >= 0 {
+		m.directive = marks[i]
+		m.own = true
+	}
+	return m
+}
+
 // reachesProvider reports whether the outcome of a job or a step allows that it has taken effect.
 func (e *execution) reachesProvider() bool {
-	if e.op.undoneByID() {
-		return true
+	if isChain(e.outcome) {
+		m := e.meaningOfChain()
+		return m.doubt || e.op.undoneByID() && m.directive != NotNow
 	}
-	if e.outcome == Permanent || e.outcome == Unmarked {
-		return e.op.has(Network) || slices.ContainsFunc(e.op.Marks, leavesDoubt)
-	}
-	return e.outcome != Refusal && (e.outcome != Panic || e.role == stepRole)
+	return e.op.undoneByID() || e.outcome != Refusal && (e.outcome != Panic || e.role == stepRole)
+}
+
+// offline returns the error for the outcome Offline.
+func (w *world) offline(e *execution) error {
+	w.locked(func() { e.meaning = meaning{directive: Offline, own: true, doubt: true} })
+	return fmt.Errorf("%w (%d): %w", errFailed, e.id, registry.ErrOffline)
 }
 
 // chainOf returns the error for an outcome that is a mark, or Unmarked.
 func (w *world) chainOf(e *execution) error {
-	op := e.op
-	marks := append([]Outcome{e.outcome}, op.Marks...)
-	if i := slices.IndexFunc(marks, isDirective); i >= 0 {
-		w.locked(func() { e.meaning = meaning{directive: marks[i], own: true} })
-	}
-	if op.Do == Call && e.outcome == Permanent && !slices.Contains(marks, Temporary) {
+	op, marks, m := e.op, e.marks(), e.meaningOfChain()
+	refuses := op.Do == Call && e.outcome == Permanent && !slices.Contains(marks, Temporary)
+	m.doubt = m.doubt && !refuses
+	w.locked(func() { e.meaning = m })
+	if refuses {
 		return place.Permanent(errRefused) // it is stored, so callers must know it as final
 	}
 	err := fmt.Errorf("%w (%d)", errFailed, e.id)
@@ -112,7 +139,12 @@ func (a actor) passOn(op *Op, t token, cause error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.meaningOfCall(t, cause)
-	if op.Wrap != "" && !w.fixed && !isTooOld(cause) && !isNotUnderstood(cause) {
+	wraps := op.Wrap != "" && !w.fixed && !isTooOld(cause) && !isNotUnderstood(cause)
+	rejected := undelivered(cause) || isNotUnderstood(cause) || errors.Is(cause, place.ErrOutboxFull)
+	if rejected && !(wraps && op.Wrap == NotNow) {
+		m.doubt = true
+	}
+	if wraps {
 		err = mark(err, op.Wrap)
 		m.doubt = m.doubt || leavesDoubt(op.Wrap)
 		if isDirective(op.Wrap) {
@@ -129,7 +161,7 @@ func (w *world) meaningOfCall(t token, err error) (m meaning) {
 	exit, exited := errors.AsType[*banyan.ProcessError](err)
 	timedOut := errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)
 	turns := w.byToken[t]
-	if undelivered(err) || len(turns) == 0 {
+	if undelivered(err) || len(turns) == 0 || w.plan.op(t).Do != Call {
 		return m
 	}
 	last := turns[len(turns)-1]
@@ -137,9 +169,9 @@ func (w *world) meaningOfCall(t token, err error) (m meaning) {
 		m.doubt = timedOut || exited && exit.Delivered
 		return m
 	}
-	m.doubt = errors.Is(last.err, errNetwork)
 	if len(turns) == 1 || !errors.Is(err, errRefused) { // all refusals have one text
 		m.directive = last.directive
+		m.doubt = last.doubt || last.directive == NotNow // a callee does not speak for its caller
 	}
 	return m
 }
@@ -149,7 +181,7 @@ func (e *execution) waits() bool {
 	if e.err == nil || e.directive == Permanent {
 		return false
 	}
-	return e.directive == RetryAfter || errors.Is(e.err, place.ErrOutboxFull) || isNotUnderstood(e.err)
+	return e.delays() || e.directive == Offline || errors.Is(e.err, place.ErrOutboxFull) || isNotUnderstood(e.err)
 }
 
 // tooOld is in the error for the repeat of a call that Banyan no longer remembers.

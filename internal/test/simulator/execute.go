@@ -49,7 +49,9 @@ func (n *node) begin(r role, m Message) (*execution, error) {
 		period:    period{from: now(), to: never},
 		confirmed: never,
 	}
-	if !m.Failed {
+	if m.Failed {
+		e.report = w.failureReports[m.State]
+	} else {
 		e.outcome = w.nextOutcome(e)
 	}
 	w.checkNotPaused(e)
@@ -124,7 +126,8 @@ func (w *world) finish(e *execution, err error) {
 	refusedCall := e.op.Do == Call && errors.Is(err, errRefused)
 	// An error that no program has asked for, and that nothing explains, must not excuse its own consequences.
 	explained := err != nil && (ownFailure(err.Error()) || errors.Is(err, errPostponed) || errors.Is(err, place.ErrOutboxFull) ||
-		e.batchEnded || !w.calm(e.period.from, now()) || w.scenario.sets(w.plan.workOf(e.op), "JobTimeout") && e.role == stepRole)
+		e.role == entryRole && e.contextEnded || e.contextEnded && w.mayExpire(e.op, now()) ||
+		!w.calm(e.period.from, now()) || w.scenario.sets(w.plan.workOf(e.op), "JobTimeout") && e.role == stepRole)
 	if explained && !refusedCall && !e.canceled {
 		w.noises = append(w.noises, &e.period)
 	}
@@ -137,9 +140,12 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	switch e.outcome {
 	case Refusal:
 		return errRefused
-	case Temporary, RetryAfter, Permanent, Unmarked:
+	case Temporary, RetryAfter, NotNow, Permanent, Unmarked:
 		return w.chainOf(e)
+	case Offline:
+		return w.offline(e)
 	case Panic:
+		w.locked(func() { e.panicked = true })
 		w.finish(e, errFailed)
 		panic(scripted + " panic")
 	case Timeout:

@@ -28,6 +28,8 @@ type run struct {
 	overruled bool
 	// canceledAt is when a cancellation from outside a turn was first acknowledged, or never.
 	canceledAt Duration
+	// retriedAt is when the operator first tried to retry it, or never.
+	retriedAt Duration
 }
 
 // runToken returns the token of the run with an address such as "order/17".
@@ -84,7 +86,7 @@ func (w *world) anyRunOf(op *Op, fits func(*run) bool) bool {
 // noteRun is called with mu held.
 func (w *world) noteRun(t token, ref workflow.Ref) *run {
 	if w.runs[t] == nil {
-		w.runs[t] = &run{token: t, runningSince: never, canceledAt: never}
+		w.runs[t] = &run{token: t, runningSince: never, canceledAt: never, retriedAt: never}
 	}
 	w.runs[t].ref = ref // the id of a child changes if a restore has undone its parent
 	return w.runs[t]
@@ -145,6 +147,10 @@ func (f *flow) perform(r *workflow.Run, op *Op, t token, last Reply) (reply Repl
 	if op.has(Revised) && !f.build.Revised && !r.Has(stepName) || f.build.omits(op) {
 		return Reply{}, nil
 	}
+	f.w.locked(func() {
+		f.w.noteDue(op)
+		f.w.noteDue(op.Undo)
+	})
 	m := Message{Token: t, Novel: op.has(Novel)}
 	switch op.Do {
 	case Activity:
@@ -248,6 +254,9 @@ func retryOptions(op *Op) (opts []workflow.StepOption) {
 	}
 	if op.has(Brief) {
 		opts = append(opts, workflow.RetryFor(briefPeriod.std()))
+	}
+	if op.has(Expiring) {
+		opts = append(opts, workflow.Deadline(stepDeadline.std()))
 	}
 	return opts
 }

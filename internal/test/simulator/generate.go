@@ -94,6 +94,7 @@ func Generate(seed uint64) *Scenario {
 		s.Limits.Memory = pick(g, 128<<10, 512<<10, 4<<20)
 	}
 	g.addPurge()
+	g.addWaiting()
 	return s
 }
 

@@ -16,6 +16,7 @@ func (g *generator) addActions() {
 	kept := pick(g, 0, 0, 1)
 	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == restores[1-kept] })
 	choices = slices.DeleteFunc(choices, g.scenario.lacks)
+	choices = slices.DeleteFunc(choices, func(name string) bool { return name == acceptCommand }) // see addAcceptance
 	// These meet the most features.
 	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart", "inspect"})
 	if !g.oneIn(8) {

@@ -38,6 +38,9 @@ type history struct {
 	results map[token]stepResult
 	// received has the signal that each await has returned.
 	received map[token]token
+	// firstDue has the earliest time from which the deadline of a job or a step can count.
+	firstDue       map[*Op]Duration
+	failureReports []*failureReport
 
 	// faults are the times of injected faults, operations those of commands, and noises those in which a program stalls
 	// or crashes a process.
@@ -48,6 +51,7 @@ type history struct {
 	edited                     map[string]bool       // addresses whose state the operator has set
 	pauses                     []period              // of job types, or with "" of all work
 	restoredPaused             bool                  // the cluster was restored with its work paused, and has not been resumed
+	acceptances                []period              // of the timeouts after a restore, if they have succeeded
 	retries                    int                   // of runs
 	deletedBuiltins            []string              // the kinds
 
@@ -70,6 +74,7 @@ func newHistory() history {
 		denied:            map[token]*period{},
 		results:           map[token]stepResult{},
 		received:          map[token]token{},
+		firstDue:          map[*Op]Duration{},
 		deadLetters:       map[string]deadLetter{},
 		reported:          map[string]int{},
 		edited:            map[string]bool{},
@@ -121,9 +126,15 @@ type execution struct {
 	attempt  int  // as Banyan counts
 	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
 	canceledBeforeDeath bool
-	// batchEnded means that the context of the consumer was done when it returned.
-	batchEnded bool
-	meaning    // of err
+	// contextEnded means that the context of a job, a step or the consumer was done when it returned.
+	contextEnded bool
+	deadline     Duration // of the context of a job or a step
+	// concluded means that a job or a step has got as far as its outcome.
+	concluded, panicked bool
+	meaning             // of err
+	// mayNotWait means that it may have had an effect after which a wait counts as a failure. transacted means that it
+	// certainly has.
+	mayNotWait, transacted bool
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
 
@@ -138,7 +149,8 @@ type execution struct {
 	// confirmed is when the first evidence of its commit arrived, or never. evidence says what that was.
 	confirmed Duration
 	evidence  string
-	recorded  bool // its job has run
+	recorded  bool           // its job has run
+	report    *failureReport // nil unless it handles the message of OnFailure
 }
 
 func (e *execution) String() string {
@@ -162,6 +174,7 @@ func (e *execution) failed() bool {
 
 // effect is one attempt to cause a token.
 type effect struct {
+	id    int // its index plus one; 0 for an operator's
 	op    *Op
 	token token
 	to    string

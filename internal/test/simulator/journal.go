@@ -102,7 +102,7 @@ func (n *node) consumeEntry(ctx context.Context, entry entry) error {
 	if err == nil {
 		err = n.conclude(ctx, e)
 	}
-	w.locked(func() { e.batchEnded = ctx.Err() != nil })
+	w.locked(func() { e.contextEnded = ctx.Err() != nil })
 	w.finish(e, err)
 	if err != nil {
 		return err

@@ -55,6 +55,8 @@ type node struct {
 	engine  *engineClient // nil without Scenario.Engine
 	// shiftTable is nil without Scenario.Shifts. It is set before the node is ready.
 	shiftTable *db.Table[string, int]
+	// commits is nil unless a program has a transaction. It is set before the node runs any work.
+	commits *db.Table[int, int]
 	// ctx is for the calls of its clients. It is canceled when the node is gone.
 	ctx    context.Context
 	cancel context.CancelFunc

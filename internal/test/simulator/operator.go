@@ -67,12 +67,13 @@ var commands = map[string]func(o operator, a *Action) error{
 	"delete-run":          withRun(operator.deleteRun),
 	restoreKeysCommand:    operator.restoreKeys,
 	restoreClusterCommand: operator.restoreCluster,
+	acceptCommand:         operator.acceptTimeouts,
 	"inspect":             operator.inspect,
 }
 
 // harmless are the commands that move nothing, and so excuse no delay.
 var harmless = []string{"inspect", "retry-run", "cancel-run", "abandon-run", "settle-run", "delete-run",
-	"retry-dead", discardCommand, "set", deleteCommand}
+	"retry-dead", discardCommand, "set", deleteCommand, acceptCommand}
 
 // operate calls f with an operator on a ready node.
 func (w *world) operate(number int, f func(operator) error) error {
@@ -329,6 +330,7 @@ func (o operator) treatDeadLetters(discard bool) error {
 		id := fmt.Sprint(l.ID, l.Failed)
 		o.locked(func() {
 			seen.discarded = seen.discarded || o.deadLetters[id].discarded // an earlier command may still succeed
+			o.checkExpiry(seen.token, seen.err, seen.failed)
 			seen.listed = cmp.Or(o.deadLetters[id].listed, now())
 			o.deadLetters[id] = seen
 		})
@@ -433,6 +435,7 @@ func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err
 	r.abandoned = r.abandoned || do == workflowops.Abandon
 	if do == workflowops.Retry {
 		o.retries++
+		r.retriedAt = min(r.retriedAt, now())
 	}
 	o.mu.Unlock()
 	switch {

@@ -40,7 +40,11 @@ func (n *node) charge(e *execution, key string) {
 func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	w := n.w
 	carried := carriedBy(ctx)
-	w.locked(func() { w.checkCarried(e, carried) })
+	deadline, _ := ctx.Deadline()
+	w.locked(func() {
+		w.checkCarried(e, carried)
+		e.deadline = Duration(deadline.Sub(firstStep))
+	})
 	// A step must not charge and then return an error that denies it, so its calls come first.
 	callsFirst := e.role == stepRole && len(e.op.Body) > 0
 	if !callsFirst && e.reachesProvider() {
@@ -54,12 +58,16 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 		n.charge(e, key)
 	}
 	if err == nil {
+		w.locked(func() { e.concluded = e.outcome != Death })
 		err = n.conclude(ctx, e)
 	}
 	if err == nil {
 		err = n.enter()
 	}
-	w.locked(func() { e.canceled = err != nil && errors.Is(ctx.Err(), context.Canceled) })
+	w.locked(func() {
+		e.canceled = err != nil && errors.Is(ctx.Err(), context.Canceled)
+		e.contextEnded = ctx.Err() != nil
+	})
 	w.finish(e, err)
 	return err
 }

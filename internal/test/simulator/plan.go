@@ -46,8 +46,8 @@ type plan struct {
 	uses map[string]bool
 	// processes has the addresses that messages go to. The volatile ones may lose their state on purpose, so their
 	// turns also report their commits by a job.
-	processes, volatile    map[string]bool
-	claims, retypes, novel bool
+	processes, volatile               map[string]bool
+	claims, retypes, novel, transacts bool
 }
 
 func newPlan(s *Scenario) *plan {
@@ -92,6 +92,7 @@ func newPlan(s *Scenario) *plan {
 func (p *plan) addOp(op *Op) {
 	p.uses[declarationOf(op.To)] = true
 	p.novel = p.novel || op.has(Novel)
+	p.transacts = p.transacts || op.has(Transacted)
 	switch op.Do {
 	case Call, Cast, Post:
 		for i := range op.times() {

@@ -62,6 +62,7 @@ func (o operator) refresh(r *run) error {
 	}
 	o.checkRunIsBusy(r)
 	o.checkGivenUpSteps(r)
+	o.checkAccepted(r)
 	o.mu.Unlock()
 	if news && info.Status.Finished() {
 		o.checkResult(r, ref, info.Status)
@@ -179,12 +180,12 @@ func (w *world) checkNotCanceled(e *execution) {
 		return
 	}
 	cleansUp := slices.ContainsFunc(w.plan.lineage(e.op), func(op *Op) bool { return op.Do == Cleanup })
-	if isUndo := w.plan.parents[e.op.ID].Undo == e.op; isUndo || cleansUp {
+	if w.plan.isUndo(e.op) || cleansUp {
 		return
 	}
 	inDoubt := func(earlier *execution) bool {
 		refused := earlier.outcome == Refusal && errors.Is(earlier.err, errRefused)
-		return earlier != e && (!refused || e.op.Undo != nil)
+		return earlier != e && !earlier.saidNotNow() && (!refused || e.op.Undo != nil)
 	}
 	if e.op.undoneByID() || !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
 		w.fail(ranAfterCancel, w.runFacts(r), "%v began, but %v was canceled at %v", e, r.ref, r.canceledAt)
@@ -298,6 +299,9 @@ func (w *world) checkSignalsArrived(r *run, waiting workflow.StepInfo) {
 	unread := map[token]bool{}
 	for _, e := range w.effects {
 		sent := e.op.Do == Signal && !e.bound && e.succeeded() && e.period.to < now()-second
+		if e.op.has(Transacted) { // it is a post
+			sent = sent && e.period.to < now()-recovery && w.unharmed(e.period.from, now())
+		}
 		if sent && runToken(e.op.To) == r.token && op.takes(e.op) {
 			unread[e.token] = true
 		}

@@ -100,7 +100,7 @@ type Op struct {
 	Outcomes []Outcome `json:"outcomes,omitempty"`
 	Body     []*Op     `json:"body,omitempty"`
 	// Marks are inside the mark of the outcome, the outermost first. Wrap is the mark that the caller adds to the error
-	// of a call. Each is Temporary, RetryAfter or Permanent.
+	// of a call. Each is Temporary, RetryAfter, NotNow or Permanent.
 	Marks []Outcome `json:"marks,omitempty"`
 	Wrap  Outcome   `json:"wrap,omitempty"`
 	// Else runs in the caller if a call is refused, or a step is Caught. Undo reverses a step of a workflow.
@@ -173,7 +173,7 @@ const (
 	ByRef      Flag = "by-ref"     // the caller resolves the destination first
 	Routed     Flag = "routed"     // likewise, and calls through a router
 	Gathered   Flag = "gathered"   // likewise, with CallAll
-	Keyless    Flag = "keyless"    // a job adds it without an idempotency key, and so again in each attempt
+	Keyless    Flag = "keyless"    // a job or a step adds it without a key, and so again after each failure
 	Stateful   Flag = "stateful"   // the message depends on the caller's state
 	Deferred   Flag = "deferred"   // the body runs in self.Go, which gives the reply
 	ReadOnly   Flag = "read-only"  // the turn changes nothing
@@ -201,21 +201,31 @@ const (
 	Declared   Flag = "declared"  // the error wraps one of service.Error
 	Network    Flag = "network"   // the error wraps that of a connection
 	Joined     Flag = "joined"    // the marks of the error are on separate branches of errors.Join
+	Expiring   Flag = "expiring"  // the step has a deadline of seven seconds
+)
+
+// The flags for transactions.
+const (
+	Transacted Flag = "transacted"  // the work gets the context of a transaction, which also writes a row
+	Contended  Flag = "contended"   // its function runs three times, because of conflicts
+	RolledBack Flag = "rolled-back" // its function returns an error
 )
 
 // Outcome is how an execution ends.
 type Outcome string
 
-// The outcomes. A job or a step has charged the provider if it ends in one of the first six, or if the chain of its
+// The outcomes. A job or a step has charged the provider if it ends in one of the first seven, or if the chain of its
 // error leaves doubt.
 const (
 	Success    Outcome = "success"
 	Temporary  Outcome = "temporary"
 	RetryAfter Outcome = "retry-after"
+	Offline    Outcome = "offline" // registry.ErrOffline
 	Timeout    Outcome = "timeout" // it waits until its context is done
 	Hang       Outcome = "hang"    // it ignores its context, and returns only when its node is gone, or all work has ended
 	Death      Outcome = "death"   // it kills its node
 	Refusal    Outcome = "refusal"
+	NotNow     Outcome = "not-now"
 	Unmarked   Outcome = "unmarked" // an error with only the Marks of its op; not for calls
 	Permanent  Outcome = "permanent"
 	Panic      Outcome = "panic"

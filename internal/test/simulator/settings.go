@@ -33,6 +33,7 @@ var options = map[string]func(Setting) place.Option{
 	"Apart":         func(Setting) place.Option { return place.Apart(route.Node) },
 	"Capacity":      func(s Setting) place.Option { return place.Capacity(s.N) },
 	"Concurrency":   func(s Setting) place.Option { return place.Concurrency(s.N) },
+	deadlineOption:  func(s Setting) place.Option { return place.Deadline(s.D.std()) },
 	"Grace":         func(s Setting) place.Option { return place.Grace(s.D.std()) },
 	"Idle":          func(s Setting) place.Option { return place.Idle(s.D.std()) },
 	"Interruptible": func(Setting) place.Option { return place.Interruptible() },

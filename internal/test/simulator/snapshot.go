@@ -26,6 +26,9 @@ type snapshot struct {
 	// failures are the requests that got no answer.
 	failures []error
 
+	// commits has the ids of the effects whose transactions have committed.
+	commits map[int]bool
+
 	// These describe the accounts.
 	keys, ranking []string
 	count         int
@@ -66,6 +69,9 @@ func (w *world) takeSnapshot(number int) *snapshot {
 		o.ctx = ctx // a client outside the cluster reads by other paths
 		return o.query(s)
 	}))
+	if w.plan.transacts {
+		s.note(commitTable, w.operate(number, func(o operator) error { return o.readCommits(s) }))
+	}
 	s.note("runs", w.operate(number, operator.refreshRuns))
 	// A majority answers also while one node's stores stay closed.
 	for _, m := range w.members() {

@@ -18,11 +18,12 @@ var (
 	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
-	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone}
-	allMarks    = []Outcome{Temporary, RetryAfter, Permanent}
-	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
+	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone,
+		NotNow, Offline}
+	allMarks = []Outcome{Temporary, RetryAfter, Permanent, NotNow}
+	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
-		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, ByID}
+		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, ByID, Expiring, Transacted, Contended, RolledBack}
 )
 
 // validate finds the mistakes in a scenario that somebody has written, which would otherwise test nothing.
@@ -100,7 +101,7 @@ func (o *Op) bodyVerbs() []Verb {
 	case Enqueue:
 		return jobVerbs
 	case Activity, Append:
-		return []Verb{Call, Enqueue, Signal}
+		return []Verb{Call, Post, Enqueue, Signal}
 	case Start, Child, Branch, Continue, Cleanup:
 		return flowVerbs
 	case Parallel:

@@ -37,6 +37,7 @@ const (
 	booksDiffer      Symptom = "conservation: books differ from the run"
 	wrongRetry       Symptom = "conservation: retry breaks its policy"
 	wrongRefusal     Symptom = "conservation: refusal breaks its rules"
+	wrongDoubt       Symptom = "conservation: doubt differs from the attempts"
 	limitExceeded    Symptom = "conservation: limit exceeded"
 )
 

@@ -127,6 +127,9 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 	if s.Shifts {
 		parts = append(parts, service.Before(startShifts))
 	}
+	if w.plan.transacts {
+		parts = append(parts, service.Before(openCommits))
+	}
 	if s.Carries {
 		parts = append(parts, declareCarried())
 	}
@@ -289,5 +292,6 @@ func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 func ownFailure(text string) bool {
 	hung := strings.Contains(text, "the step did not return after its timeout") // only the outcome Hang causes it
 	refused := strings.Contains(text, tooOld)                                   // checkRefusals checks its reason
-	return hung || refused || strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
+	expired := saysExpired(text)                                                // checkExpiry checks its time
+	return hung || refused || expired || strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
 }

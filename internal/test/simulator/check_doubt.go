@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// This file checks the section "Doubt" of docs/failures.md, for steps, calls and OnFailure. An attempt that is neither
+// unanswered nor answered has an error that the simulator cannot classify.
+
+// unanswered reports whether an attempt at a job or a step must leave it in doubt.
+func (e *execution) unanswered() bool {
+	return e.err == nil || e.doubt || e.orphaned || e.contextEnded || e.panicked
+}
+
+// answered reports whether an attempt at a job or a step has returned an error of its own that leaves no doubt.
+func (e *execution) answered() bool { return e.concluded && !e.unanswered() && e.outcome != Hang }
+
+// saidNotNow reports whether an attempt counts neither as a failure nor as doubt.
+func (e *execution) saidNotNow() bool { return e.answered() && e.directive == NotNow && !e.mayNotWait }
+
+// checkStepDoubt compares the doubt of a step that is not running with its attempts. mu must be held.
+func (w *world) checkStepDoubt(r *run, step workflow.StepInfo) {
+	if step.Kind != "step" || step.State == "running" || step.Error == "" || len(w.restores) > 0 {
+		return
+	}
+	t := w.plan.attemptToken(step)
+	op, attempts := w.plan.op(t), w.byToken[t]
+	if r.controlled || w.forsaken(op) {
+		return
+	}
+	mayLeaveDoubt := func(e *execution) bool { return !e.answered() || op.undoneByID() && !e.saidNotNow() }
+	if step.InDoubt && w.idle(0, now()) && !slices.ContainsFunc(attempts, mayLeaveDoubt) {
+		w.fail(wrongDoubt, w.factsOf(t), "%s of %v is in doubt after %v: %s", t, r.ref, attempts, step.Error)
+	}
+	// A step that can simply be repeated does not wait until its start is stored.
+	unanswered := func(e *execution) bool { return e.unanswered() && w.idle(e.period.from, e.period.to+recovery) }
+	if step.State == "failed" && !step.InDoubt && !op.undoneByID() && slices.ContainsFunc(attempts, unanswered) {
+		w.fail(wrongDoubt, w.factsOf(t), "%s of %v is not in doubt after %v: %s", t, r.ref, attempts, step.Error)
+	}
+}
+
+// checkCallAnswered checks that a run has not finished while its call had reached the handler, which may have made
+// calls of its own, and had no final answer.
+func (a *analysis) checkCallAnswered(r *run, op *Op, t token) {
+	turns := a.byToken[t]
+	mayBeFinal := func(e *execution) bool { return !e.doubt && e.directive != NotNow }
+	if len(turns) == 0 || op.optional() || a.restoredCluster() || slices.ContainsFunc(turns, mayBeFinal) {
+		return
+	}
+	// A cancellation skips a call without an undo that has given up.
+	onlyWaits := !slices.ContainsFunc(turns, func(e *execution) bool { return !e.waits() })
+	mayHaveGivenUp := !onlyWaits || a.mayExpire(op, now()) || !a.onlyBuildsDiffer(0, now()) || op.has(Hasty)
+	if op.Undo == nil && mayHaveGivenUp {
+		return
+	}
+	a.report(booksDiffer, append(a.runFacts(r), "in doubt"), "%v has %s without an answer to %v", r.ref, r.info.Status, turns)
+}
+
+// failureReport is what the function of OnFailure has got.
+type failureReport struct {
+	from int // the turn that has added the job
+	at   Duration
+	err  error
+}
+
+// reportFailure returns the message for the sender of a job that was given up.
+func (w *world) reportFailure(job Message, err error) Message {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.checkExpiry(job.Token, err.Error(), now())
+	w.failureReports = append(w.failureReports, &failureReport{job.From, now(), err})
+	return Message{Token: job.Token, Failed: true, State: len(w.failureReports) - 1}
+}
+
+// checkFailureReports checks the errors of the reports that have reached their senders.
+func (a *analysis) checkFailureReports() {
+	for _, turn := range a.executions {
+		if turn.report == nil || !a.committed[turn] {
+			continue
+		}
+		got, job := turn.report, token(strings.TrimSuffix(string(turn.token), failureSuffix))
+		attempts := slices.DeleteFunc(slices.Clone(a.byToken[job]), func(e *execution) bool {
+			return e.from != got.from || e.period.from > got.at || a.lostInFailover(e)
+		})
+		maybe := place.Classify(got.err).Maybe
+		if !maybe && slices.ContainsFunc(attempts, (*execution).unanswered) {
+			a.report(wrongDoubt, a.factsOf(job), "OnFailure got %q without doubt, after %v", got.err, attempts)
+		}
+		answered := !slices.ContainsFunc(attempts, func(e *execution) bool { return !e.answered() })
+		if maybe && answered && a.idle(a.execution(got.from).period.from, got.at) {
+			a.report(wrongDoubt, a.factsOf(job), "OnFailure got %q with doubt, after %v", got.err, attempts)
+		}
+		declared := slices.ContainsFunc(attempts, func(e *execution) bool {
+			return errors.Is(e.err, errDeclared) && e.err.Error() == got.err.Error()
+		})
+		if declared && !errors.Is(got.err, errDeclared) {
+			a.report(wrongReply, a.factsOf(job), "OnFailure got only the text of the declared error %q", got.err)
+		}
+	}
+}
+
+func (a *analysis) lostInFailover(e *execution) bool {
+	return slices.ContainsFunc(a.restores, func(r *restore) bool {
+		return r.lost.what == lossyFailoverFault && r.lost.overlaps(e.period.from, e.period.to)
+	})
+}
