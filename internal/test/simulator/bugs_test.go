@@ -84,6 +84,9 @@ var injectedBugs = map[string]injectedBug{
 	"discarded-letter-leaves-its-trail": bug("place/deadletter.go",
 		`err != nil || letter.To == "" {`, `err != nil || BUG || letter.To == "" {`,
 		nil, rowsRemain),
+	"moved-job-leaves-its-name": bug("place/job_attempt.go",
+		"_, _ = c.IsCurrent(p.Parcel)", "if !BUG { _, _ = c.IsCurrent(p.Parcel) }",
+		nil, rowsRemain),
 
 	// Sagas.
 	"failed-step-is-not-undone": bug("workflow/entry.go",
