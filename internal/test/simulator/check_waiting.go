@@ -27,7 +27,7 @@ func (w *world) noteAddition(e *effect) {
 	}
 	if e.op.has(Transacted) && !e.op.has(RolledBack) {
 		by.mayNotWait = true
-		by.transacted = by.transacted || e.err == nil
+		by.transacted = by.transacted || e.err == nil && e.op.has(Keyless)
 	}
 	if e.op.Do == Post && slices.ContainsFunc(w.byToken[by.token], by.postsDiffer) {
 		by.mayNotWait = true

@@ -133,7 +133,7 @@ type execution struct {
 	concluded, panicked bool
 	meaning             // of err
 	// mayNotWait means that it may have had an effect after which a wait counts as a failure. transacted means that it
-	// certainly has.
+	// has added work without a key in a transaction, which is such an effect.
 	mayNotWait, transacted bool
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
