@@ -102,8 +102,9 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	}
 	page, err := p.store.Letters(ctx, last, letterPage)
 	for _, l := range page {
-		text := codec.JSON(l.Data)
-		list = append(list, DeadLetter{letterID(l), l.From, receiverName(l.To, l.Key), l.Name,
+		shown := withoutStamp(l.Item)
+		text := codec.JSON(shown.Data)
+		list = append(list, DeadLetter{letterID(l), l.From, receiverName(l.To, l.Key), shown.Name,
 			string(text[:min(len(text), maxLetterJSON)]), l.Attempts, l.Error, time.UnixMicro(l.Failed)})
 	}
 	return list, err

@@ -286,12 +286,23 @@ type workSearch struct {
 	scanned int
 }
 
+// withoutStamp returns an item as operators know it: with the name and the data of the program's own message.
+func withoutStamp(i store.Item) store.Item {
+	if m, err := unwrapOnce(i.Name, i.Fields, i.Data); err == nil {
+		i.Name = m.Name
+		i.Fields = m.Fields
+		i.Data = m.Data
+	}
+	return i
+}
+
 func describeWork(i store.Item, state WorkState) Work {
 	return Work{ID: i.ID, From: i.From, To: receiverName(i.To, i.Key), Name: i.Name, JSON: shortJSON(i.Data), State: state,
 		Named: i.Named, Attempts: i.Attempts, Error: i.Error}
 }
 
 func (s *workSearch) addItem(i store.Item, state WorkState, node banyan.Atom, at time.Time) {
+	i = withoutStamp(i)
 	if !s.Filter.matches(i.Name, i.From, i.Error) || !s.Filter.selects(state) { // before its argument is decoded
 		return
 	}

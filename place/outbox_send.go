@@ -236,6 +236,7 @@ func attrsOf(i store.Item) []any { //lint:any as slog takes them
 	if i.To == "" {
 		return []any{"id", i.ID, "from", i.From, "job", i.Name} //lint:any likewise
 	}
+	i = withoutStamp(i)
 	return []any{"id", i.ID, "from", i.From, "to", receiverName(i.To, i.Key), "message", i.Name} //lint:any likewise
 }
 
