@@ -123,10 +123,7 @@ var injectedBugs = map[string]injectedBug{
 		having(2, func(_ *plan, op *Op) bool { return op.has(Expiring) }), wrongRetry),
 	"undo-gives-up-early": bug("workflow/policy.go",
 		"if e.isUndo() && p.attempts == 0", "if !BUG && e.isUndo() && p.attempts == 0",
-		func(s *Scenario) bool {
-			outage := func(p *plan, op *Op) bool { return p.isUndo(op) && op.has(Always) && op.has(Network) }
-			return s.Steps[len(s.Steps)-1].At > 12*minute && having(1, outage)(s)
-		}, wrongRetry),
+		nil, wrongRetry),
 	"acceptance-is-ignored": bug("workflow/state_timeout.go",
 		"if err != nil || !accepted {", "if err != nil || !accepted || BUG {",
 		func(s *Scenario) bool { return s.does(acceptCommand) && s.does(restoreClusterCommand) }, wrongRefusal, errorLogged),
@@ -138,9 +135,9 @@ var injectedBugs = map[string]injectedBug{
 	"post-ignores-its-transaction": bug("place/post_tx.go",
 		"if replaced == nil && !inTx(ctx) {", "if replaced == nil && (BUG || !inTx(ctx)) {",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Post && op.has(Contended) }), tookEffectTwice, uncommittedCause),
-	"turn-keeps-work-of-rollback": bug("place/post_tx.go",
-		"case txwork.RolledBack:\n\t\treturn nil", "case txwork.RolledBack:\nif !BUG { return nil }",
-		having(2, func(p *plan, op *Op) bool { return op.has(RolledBack) && p.senderOf(op) != "" }), tookEffectTwice, uncommittedCause),
+	"job-ignores-its-transaction": bug("place/job_tx.go",
+		"if o.check() != nil {", "if BUG || o.check() != nil {",
+		having(2, func(_ *plan, op *Op) bool { return op.Do == Enqueue && op.has(RolledBack) }), uncommittedCause),
 
 	// Logs, and messages for entities that exist.
 	"deletion-of-entry-is-not-announced": bug("place/internal/store/log_edit.go",

@@ -28,7 +28,7 @@ const (
 )
 
 // Families that have at most one row in each shard, or in the database.
-var singleRows = []string{"fence", "expiry", "indexes", "consumer", "split", "secret", "accepted"}
+var singleRows = []string{"fence", "expiry", "indexes", "consumer", "split", "secret", "accepted", "probe"}
 
 // Families whose sweep waits for hours or days.
 var sweptLate = []string{"inbox", "transit", "cut", "log", "feed"}
