@@ -63,6 +63,7 @@ func (w *world) purge() []Violation {
 func (w *world) passPurgeTime() {
 	w.cluster.Pass(w.scenario.Purge.std())
 	if w.scenario.Purge > shortPurge { // the sweeps of skipped time begin only in its last seconds
+		w.cluster.Pass((2 * hour).std()) // an hourly sweep gets a second chance, since its shard may have been moving
 		w.cluster.Pass(shortPurge.std())
 	}
 }
