@@ -24,7 +24,7 @@ const (
 	// longestRetention is that of the trail of a call, which is twice the retention of a retry, and a margin.
 	longestRetention = 61 * 24 * hour
 	// purgeRounds bounds how often delayed work may create entities again.
-	purgeRounds = 4
+	purgeRounds = 8
 )
 
 // Families that have at most one row in each shard, or in the database.
@@ -49,7 +49,7 @@ func (w *world) purge() []Violation {
 			rows, err = shardrows.Read(o.ctx, nodeAtom(o.node.number))
 			return errors.Join(err, o.checkOtherTables())
 		}))
-		if err != nil || w.countExecutions() == executions {
+		if err != nil || w.countExecutions() == executions && !slices.ContainsFunc(rows, w.isFedBySignals) {
 			break
 		}
 		w.tracef("work has run in round %d of the purge", round)
@@ -58,6 +58,19 @@ func (w *world) purge() []Violation {
 		return []Violation{violation(rowsRemain, []string{"purge failed"}, "%v", err)}
 	}
 	return w.scenario.checkRows(rows)
+}
+
+// isFedBySignals reports whether a row is the state of a run that was never started, and was sent signals. Those that
+// have waited for its capacity create it again when it is deleted.
+func (w *world) isFedBySignals(r shardrows.Row) bool {
+	if r.Family != "state" || r.Space != "entities/"+runsKind {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.effects, func(e *effect) bool {
+		return e.op.Do == Signal && refOf(e.op.To).String() == r.Name && len(w.continued[runToken(e.op.To)]) == 0
+	})
 }
 
 func (w *world) passPurgeTime() {
