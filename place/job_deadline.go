@@ -46,7 +46,7 @@ func (internals) Expired(last string, inDoubt bool) error {
 	return err
 }
 
-// deadlineOf returns the deadline of a job of this type in Unix microseconds, or 0. That of a workflow is for its steps.
+// deadlineOf returns the deadline of a job of this type in Unix microseconds, or 0. A workflow applies it to its steps.
 func (d *declaration) deadlineOf(job *store.Item) int64 {
 	if d.job.deadline <= 0 || d.job.runsSteps || job.FirstDue == 0 {
 		return 0
