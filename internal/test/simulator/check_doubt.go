@@ -63,6 +63,23 @@ func (a *analysis) checkCallAnswered(r *run, op *Op, t token) {
 	a.report(booksDiffer, append(a.runFacts(r), "in doubt"), "%v has %s without an answer to %v", r.ref, r.info.Status, turns)
 }
 
+// childDoubt is in the problem of a run whose child has ended with a step in doubt.
+const childDoubt = "the child has a step in doubt"
+
+// parksForChild reports whether an error is that of a run whose child has had an attempt without an answer. The child
+// may end long after that attempt.
+func (a *analysis) parksForChild(r logRecord) bool {
+	_, problem, _ := strings.Cut(r.text, "problem=")
+	child := a.plan.op(token(mentionedToken.FindString(problem)))
+	if child == nil || !strings.Contains(problem, childDoubt) {
+		return false
+	}
+	return slices.ContainsFunc(a.executions, func(e *execution) bool {
+		inDoubt := e.role == stepRole && e.err != nil && e.unanswered() && e.period.from < r.at
+		return inDoubt && slices.Contains(a.plan.lineage(e.op), child)
+	})
+}
+
 // failureReport is what the function of OnFailure has got.
 type failureReport struct {
 	from int // the turn that has added the job

@@ -130,7 +130,7 @@ func (a *analysis) checkQuiet() {
 		if afterRestore && !accepted && strings.Contains(r.text, lostSignal) { // a run parks when its wait is due
 			continue
 		}
-		if !seen[r.message] && a.calm(r.at, r.at) {
+		if !seen[r.message] && a.calm(r.at, r.at) && !a.parksForChild(r) {
 			seen[r.message] = true
 			a.report(errorLogged, errorFacts(r.message, r.text), "at %v: %s", r.at, r.text)
 		}

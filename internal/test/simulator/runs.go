@@ -273,7 +273,7 @@ func (o operator) remedyRuns() {
 func (w *world) remedyFor(r *run) workflowops.Action {
 	const settled = 20 * second
 	parked := r.info.Status == workflow.Parked
-	ownPanic := strings.Contains(r.info.Problem, "panic in a workflow") && !strings.Contains(r.info.Problem, "the child has a step in doubt")
+	ownPanic := strings.Contains(r.info.Problem, "panic in a workflow") && !strings.Contains(r.info.Problem, childDoubt)
 	if parked && !ownPanic {
 		return workflowops.Retry
 	}
