@@ -16,11 +16,13 @@ import (
 
 // unanswered reports whether an attempt at a job or a step must leave it in doubt.
 func (e *execution) unanswered() bool {
-	return e.err == nil || e.doubt || e.orphaned || e.contextEnded || e.panicked
+	return e.err == nil || e.doubt || e.orphaned || e.contextEnded || e.panicked || e.added && e.waits()
 }
 
 // answered reports whether an attempt at a job or a step has returned an error of its own that leaves no doubt.
-func (e *execution) answered() bool { return e.concluded && !e.unanswered() && e.outcome != Hang }
+func (e *execution) answered() bool {
+	return e.concluded && !e.unanswered() && e.outcome != Hang && !(e.mayHaveAdded && e.waits())
+}
 
 // saidNotNow reports whether an attempt counts neither as a failure nor as doubt.
 func (e *execution) saidNotNow() bool { return e.answered() && e.directive == NotNow && !e.mayNotWait }
