@@ -67,9 +67,9 @@ func (internals) DeclaredCode(err error) (code string) {
 	return code
 }
 
-// deadlineOf returns the deadline of a job of this type in Unix microseconds, or 0.
+// deadlineOf returns the deadline of a job of this type in Unix microseconds, or 0. A workflow applies it to its steps.
 func (d *declaration) deadlineOf(job *store.Item) int64 {
-	if d.job.deadline <= 0 || job.FirstDue == 0 {
+	if d.job.deadline <= 0 || d.job.runsSteps || job.FirstDue == 0 {
 		return 0
 	}
 	return job.FirstDue + d.job.deadline.Microseconds()
