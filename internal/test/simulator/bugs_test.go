@@ -106,7 +106,7 @@ var injectedBugs = map[string]injectedBug{
 		having(2, beforeWait(Enqueue)), chargedTwice),
 	"not-now-leaves-doubt": bug("place/error_doubt.go",
 		"if e.after > 0 && !e.notNow {", "if e.after > 0 && (BUG || !e.notNow) {",
-		having(3, endingIn(Activity, NotNow)), wrongDoubt, ranAfterCancel),
+		nil, wrongDoubt, ranAfterCancel),
 	"not-now-clears-doubt": bug("place/job_failure.go",
 		"if !answered || p.Doubt == store.InDoubt ||", "if !answered || p.Doubt == store.InDoubt && !(BUG && result.Setback.NotNow) ||",
 		having(1, func(_ *plan, op *Op) bool {
@@ -128,8 +128,8 @@ var injectedBugs = map[string]injectedBug{
 		"if err != nil || !accepted {", "if err != nil || !accepted || BUG {",
 		func(s *Scenario) bool { return s.does(acceptCommand) && s.does(restoreClusterCommand) }, wrongRefusal, errorLogged),
 	"on-failure-gets-only-text": bug("place/job_failure.go",
-		"if undecodable != nil || err == nil {", "if BUG || undecodable != nil || err == nil {",
-		having(2, func(_ *plan, op *Op) bool { return op.To == charge && op.has(Declared) }), wrongReply),
+		"if undecodable != nil || err == nil {", `if BUG { err = errors.New(job.Error) } else if undecodable != nil || err == nil {`,
+		nil, wrongReply),
 
 	// Transactions.
 	"post-ignores-its-transaction": bug("place/post_tx.go",
