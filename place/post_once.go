@@ -57,24 +57,31 @@ func rerunnable(ctx context.Context) *cause {
 
 // ticket returns what makes a post take effect once, or nil if no other transaction can write it.
 func (r txRow) ticket(ctx context.Context) (*ticket, error) {
-	if r.key.ID == "" {
-		c := rerunnable(ctx)
-		if c == nil || r.item.To == "" {
-			return nil, nil
-		}
-		id := deriveID("transaction", r.item.ID, c.instance)
-		return &ticket{stamp: stamp{sort: stampDerived, id: id, ttl: time.Until(c.until)}}, nil
+	t, err := r.newTicket(ctx)
+	if err != nil || t == nil || !t.late {
+		return t, err
 	}
-	stamped, err := onceTicket(ctx, r.to, r.query.Interface(), r.key, time.Now().Add(store.Timeout))
+	_, err = t.journal.Replay(new(bool)) // its receipt may have expired
+	return nil, t.End(err)
+}
+
+func (r txRow) newTicket(ctx context.Context) (*ticket, error) {
+	if r.key.ID != "" {
+		stamped, err := onceTicket(ctx, r.to, r.query.Interface(), r.key, time.Now().Add(store.Timeout))
+		t, _ := stamped.(*ticket)
+		return t, err
+	}
+	c := rerunnable(ctx)
+	if c == nil || r.item.To == "" {
+		return nil, nil
+	}
+	trail, err := c.loadTrail()
 	if err != nil {
 		return nil, err
 	}
-	t := stamped.(*ticket)
-	if t.late { // its receipt may have expired
-		_, err := t.journal.Replay(new(bool))
-		return nil, t.End(err)
-	}
-	return t, nil
+	id := deriveID("transaction", r.item.ID, c.instance)
+	t := &ticket{stamp: stamp{sort: stampDerived, id: id, ttl: max(time.Until(c.until), c.workTTL)}}
+	return t, t.follow(ctx, trail, r.to.name())
 }
 
 // handleOnce runs the handler of a post, unless a call or a post with its stamp has taken effect.

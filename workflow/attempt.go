@@ -109,9 +109,15 @@ func resolve[O any](r *Run, e entry) entry {
 		r.x.journal.put(e)
 		return e
 	}
-	r.park("step %q has failed, and the run cannot continue without its outcome; fix the cause and retry the run, or settle the step: %s",
-		e.Name, e.Outcome.Failure.text())
+	r.park("%s", e.blockedProblem())
 	return e
+}
+
+// blockedProblem returns why a blocked step parks its run.
+func (e entry) blockedProblem() string {
+	const format = "step %q has failed, and the run cannot continue without its outcome; fix the cause and retry the run, " +
+		"or settle the step: %s"
+	return shorten(fmt.Sprintf(format, e.Name, e.Outcome.Failure.text()))
 }
 
 // fromJSON converts a value from JSON to its stored form.

@@ -242,3 +242,71 @@ func TestDeadlineAtATime(t *testing.T) {
 var errJammed = errors.New("the door is jammed")
 
 func init() { banyan.RegisterError("test_jammed", errJammed) }
+
+func TestRunWithTwoExpiredBranchesKeepsItsProblem(t *testing.T) {
+	d := door{err: registry.ErrOffline}
+	undo := workflow.Undo(func(context.Context, int, bool) error { return nil })
+	var calls atomic.Int32
+	flow := workflow.Define("visit", func(r *workflow.Run, _ int) (bool, error) {
+		late := []string{"front", "back"}[calls.Add(1)%2]
+		open := func(name string) func(*workflow.Run) error {
+			return func(r *workflow.Run) error {
+				if name == late && d.online.Load() {
+					time.Sleep(time.Millisecond) //lint:sleep virtual time; the branches take turns at coming first
+				}
+				_, err := workflow.Step(r, name, d.open, 0, undo, workflow.Deadline(5*time.Second))
+				return err
+			}
+		}
+		return true, workflow.Parallel(r, open("front"), open("back"))
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		run := flow.Of("a")
+		must(t, flow.Start(c.On(0), "a", 0))
+		c.Pass(time.Minute)
+		d.online.Store(true)
+		first := infoWithStatus(t, c, run, workflow.Parked).Problem
+		for range 20 {
+			c.Pass(time.Minute)
+			if got := infoWithStatus(t, c, run, workflow.Parked).Problem; got != first {
+				t.Fatalf("the problem has changed from %q to %q", first, got)
+			}
+		}
+		must(t, run.Retry(c.On(0)))
+		c.Pass(time.Minute)
+		infoWithStatus(t, c, run, workflow.Completed)
+	}, flow)
+}
+
+// The branch that expires parks the run, and so keeps the other from using its retry.
+func TestRetriesEndBranchesThatExpireInTurns(t *testing.T) {
+	d := door{err: registry.ErrOffline}
+	undo := workflow.Undo(func(context.Context, int, bool) error { return nil })
+	var late atomic.Value
+	late.Store("back")
+	flow := workflow.Define("visit", func(r *workflow.Run, _ int) (bool, error) {
+		open := func(name string) func(*workflow.Run) error {
+			return func(r *workflow.Run) error {
+				if name == late.Load() {
+					time.Sleep(time.Millisecond) //lint:sleep virtual time, in which the other branch parks the run
+				}
+				_, err := workflow.Step(r, name, d.open, 0, undo, workflow.Deadline(5*time.Second))
+				return err
+			}
+		}
+		return true, workflow.Parallel(r, open("front"), open("back"))
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		run := flow.Of("a")
+		must(t, flow.Start(c.On(0), "a", 0))
+		c.Pass(time.Minute)
+		d.online.Store(true)
+		for _, retried := range []string{"front", "back"} {
+			infoWithStatus(t, c, run, workflow.Parked)
+			late.Store(retried)
+			must(t, run.Retry(c.On(0)))
+			c.Pass(time.Minute)
+		}
+		infoWithStatus(t, c, run, workflow.Completed)
+	}, flow)
+}

@@ -3,6 +3,7 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -262,6 +263,10 @@ func (s *state) definition(self *banyan.Self) *definition {
 }
 
 func (s *state) park(self *banyan.Self, problem string) {
+	// Of several blocked branches, any may be the first to stop the function. That is no news.
+	if known := cmp.Or(s.Problem, s.formerProblem); problem != known && s.isBlockedBy(known) && s.isBlockedBy(problem) {
+		problem = known
+	}
 	if problem != s.Problem && problem != s.formerProblem {
 		self.Logger().Error("workflow run parked", "run", place.Key(self), "problem", problem)
 	}
@@ -269,6 +274,19 @@ func (s *state) park(self *banyan.Self, problem string) {
 	s.formerProblem = ""
 	s.Executing = false
 	s.checkLater(firstParkedCheck)
+}
+
+// isBlockedBy reports whether a problem is that of a step which is still blocked.
+func (s *state) isBlockedBy(problem string) bool {
+	if problem == "" {
+		return false
+	}
+	for _, e := range s.Steps.All() {
+		if e.State == stepBlocked && len(e.Settled) == 0 && e.blockedProblem() == problem {
+			return true
+		}
+	}
+	return false
 }
 
 // finish makes s.Outcome final.

@@ -217,9 +217,29 @@ func (s *state) retry() {
 			s.Waits[i].Due = now()
 		}
 	}
+	if s.Problem != "" {
+		s.renewUnusedRetries()
+	}
 	s.unblock(actionRetry)
 	s.Problem = ""
 	s.Again = true
+}
+
+// renewUnusedRetries renews the deadlines of the steps that an operator has retried before, and that another branch has
+// kept from running by parking the run. Otherwise two branches could expire in turns for ever.
+func (s *state) renewUnusedRetries() {
+	var unused []entry
+	size := 0
+	for _, e := range s.Steps.All() {
+		if e.State == stepReady && e.Retried != 0 && size < maxBatch/4 { // the commit also has the unblocked steps
+			unused = append(unused, e)
+			size += e.size()
+		}
+	}
+	for _, e := range unused {
+		e.renewDeadline()
+		s.put(e)
+	}
 }
 
 func (s *state) abandon(self *banyan.Self) error {

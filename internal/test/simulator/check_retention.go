@@ -105,5 +105,18 @@ func (a *analysis) lastMade(refused *effect) Duration {
 			made = e.period.from
 		}
 	}
+	if call := a.callOf(refused.by); call != nil { // if that is too old, so are the calls of its handler
+		made = min(made, a.lastMade(call))
+	}
 	return made
+}
+
+// callOf returns the call of stored work that a turn handles, or nil.
+func (a *analysis) callOf(turn *execution) *effect {
+	for _, e := range slices.Backward(a.effectsByOp[turn.op]) {
+		if e.op.Do == Call && e.by != nil && e.token == turn.token && e.period.from <= turn.period.from {
+			return e
+		}
+	}
+	return nil
 }
