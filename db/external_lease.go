@@ -313,6 +313,10 @@ func (l *serverLeases) revoke(leases []external.Lease) (next time.Duration) {
 	if next > 0 {
 		return next + time.Millisecond
 	}
+	// A failover may have lost the last renewals of another node, which still relies on them.
+	if lost := l.lostAt.Load(); lost != nil && time.Since(*lost) < l.ttl {
+		return min(l.every, l.ttl-time.Since(*lost))
+	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.every)
 	defer cancel()
 	if err := l.s.engine.Revoke(ctx, 0); err != nil {

@@ -53,6 +53,9 @@ func (p *positions) release(key sortKey, position int32) {
 		free = free[:len(free)-1]
 		p.count[key]--
 	}
+	if p.count[key] == 0 { // the next attempt may add another sort, and the sorts are limited
+		delete(p.count, key)
+	}
 	p.setFree(key, free)
 }
 

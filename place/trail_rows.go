@@ -139,6 +139,14 @@ func (c *courier) removeVoid(p *queue.Parcel) time.Duration {
 	if c.p.store.DropTrail(c.Running(), p.Item, trailOfPost(p.Item)) != nil {
 		return pace.ScanRetry
 	}
+	if p.Inherited || !p.Uncertain.IsZero() { // a handler may still be running, and store the trail again if it fails
+		post := store.Item{To: p.To, Key: p.Key, ToSpace: p.ToSpace, ToSlot: p.ToSlot}
+		id := trailOfPost(p.Item)
+		time.AfterFunc(lateTrail, func() { _ = c.p.store.DropTrail(c.p.office.life, post, id) }) // or else the row stays
+	}
 	c.Remove(p)
 	return 0
 }
+
+// lateTrail is the time after which the trail of a void post is deleted once more.
+const lateTrail = time.Minute

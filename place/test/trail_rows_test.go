@@ -170,6 +170,24 @@ func TestWorkThatEndsWithoutSuccessLeavesNoTrail(t *testing.T) {
 	}
 }
 
+func TestPostCanceledWhileItRunsLeavesNoTrail(t *testing.T) {
+	sender := funds.Of("sender")
+	m := newPostedTurn(func(_ *fund, self *banyan.Self) error {
+		err := depositOne(self)
+		pass(40 * time.Second) // its sender stops waiting, and finds it canceled
+		return errors.Join(err, errDeclined)
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		inTurn(t, c, sender, func(self *banyan.Self) error { return place.Post(self, funds.Of("relay"), m, place.Named("a")) })
+		c.Pass(time.Second)
+		inTurn(t, c, sender, func(self *banyan.Self) error { return place.Cancel(self, "a") })
+		c.Pass(44 * time.Second)
+		expectTrailRows(t, c.On(0), "after the failure", 1)
+		c.Pass(2 * time.Minute)
+		expectTrailRows(t, c.On(0), "in the end", 0)
+	}, funds)
+}
+
 func TestTrailOfCalledHandlerExpires(t *testing.T) {
 	needs.Time(t)
 	for _, work := range []string{"job", "step"} {

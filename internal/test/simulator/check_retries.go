@@ -62,17 +62,18 @@ func (a *analysis) checkWait(e, next *execution) {
 	hurried := e.role == stepRole && a.retries > 0 // by the operator
 	hurried = hurried || a.renewedAt(e) <= next.period.from && a.mayExpire(e.op, next.period.from)
 	early := next.period.from-e.period.to < retryDelay-millisecond
-	if e.delays() && early && !hurried && !a.answerMayBeLost(e) {
+	if e.delays() && early && !hurried && !a.answerMayBeLost(e, next) {
 		a.report(wrongRetry, a.factsOf(e.token), "%v has asked for a pause of %v, but there is %v", e, retryDelay, next)
 	}
 }
 
 // answerMayBeLost reports whether the sender of a post may have moved before it had the answer. A move does not wait
 // for that.
-func (a *analysis) answerMayBeLost(e *execution) bool {
+func (a *analysis) answerMayBeLost(e, next *execution) bool {
 	const roundTrip = 100 * millisecond
 	during := func(p *period) bool { return p.overlaps(e.period.from, e.period.to+roundTrip) }
-	return e.op.Do == Post && slices.ContainsFunc(a.operations, during)
+	rebalanced := next.node != e.node && next.period.from-e.period.to < roundTrip // that follows a command at any time
+	return e.op.Do == Post && (rebalanced || slices.ContainsFunc(a.operations, during))
 }
 
 // retryPolicy returns the limits of a job or a step. Zero means none.

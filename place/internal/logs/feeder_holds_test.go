@@ -237,3 +237,23 @@ func TestHoldThatEarlierReleaseHasPassedIsReleased(t *testing.T) {
 		expect(t, "statistics", c.Stats(), Stats{})
 	})
 }
+
+func TestRefusedReleaseIsRepeated(t *testing.T) {
+	withEnv(t, func(t *testing.T, e *env) {
+		k := e.kind(0)
+		c := e.consume(k, "mailer")
+		c.failOn("a0", errInjected)
+		h := e.start(k, 0)
+		h.add(entries("a", 1)...)
+		settle()
+		h.faults.failCommits.Store(true)
+		c.failOn("a0", nil)
+		pass(time.Minute)
+		expect(t, "keys held", c.Stats().Held, 0)
+		h.faults.failCommits.Store(false)
+		pass(time.Minute)
+		stored, err := h.shard.HeldKeys(t.Context())
+		must(t, err)
+		expect(t, "stored holds", len(stored), 0)
+	})
+}

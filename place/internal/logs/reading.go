@@ -167,7 +167,23 @@ func (r *reading) release(h *hold) {
 	delete(r.holds, h.Key)
 	r.b.putBack = true
 	r.b.held = true
-	r.save(rows)
+	r.saveRelease(h.Key, rows)
+}
+
+// saveRelease repeats its commit after a failure, because no later one would delete the rows.
+func (r *reading) saveRelease(key string, rows store.ConsumerRows) {
+	again := func() {
+		r.b.mu.Lock()
+		defer r.b.mu.Unlock()
+		if r.b.tenure.Running().Err() == nil && r.b.readings[r.id] == r && r.holds[key] == nil {
+			r.saveRelease(key, rows)
+		}
+	}
+	r.saveWithPosition(rows, false, func(err error) {
+		if err != nil {
+			time.AfterFunc(pace.ScanRetry, again)
+		}
+	})
 }
 
 // forget deletes the rows of a consumer that is no longer declared. If that fails, the next holder does it.
@@ -179,18 +195,21 @@ func (r *reading) forget() {
 	}
 	rows.Forget(r.id)
 	delete(r.b.readings, r.id)
-	r.commit(rows, false)
+	r.commit(rows, false, func(error) {})
 }
 
 // save commits the position and rows in the background. If that fails, the next holder repeats entries.
-func (r *reading) save(rows store.ConsumerRows) { r.saveWithPosition(rows, false) }
+func (r *reading) save(rows store.ConsumerRows) { r.saveWithPosition(rows, false, func(error) {}) }
 
 // saveNow is save for a caller that waits for the result, after it has released mu.
 func (r *reading) saveNow(rows store.ConsumerRows) <-chan error {
-	return r.saveWithPosition(rows, true)
+	result := make(chan error, 1)
+	r.saveWithPosition(rows, true, func(err error) { result <- err })
+	return result
 }
 
-func (r *reading) saveWithPosition(rows store.ConsumerRows, urgent bool) <-chan error {
+// saveWithPosition calls done with the result. That must not block.
+func (r *reading) saveWithPosition(rows store.ConsumerRows, urgent bool, done func(error)) {
 	position := store.Bookmark{Progress: r.progress, Floor: r.progress.After}
 	for _, h := range r.holds {
 		position.Floor = min(position.Floor, h.Progress.After)
@@ -199,17 +218,15 @@ func (r *reading) saveWithPosition(rows store.ConsumerRows, urgent bool) <-chan 
 	if r.b.held {
 		pace.Poke(r.b.kick)
 	}
-	return r.commit(rows, urgent)
+	r.commit(rows, urgent, done)
 }
 
-func (r *reading) commit(rows store.ConsumerRows, urgent bool) <-chan error {
-	result := make(chan error, 1)
+func (r *reading) commit(rows store.ConsumerRows, urgent bool, done func(error)) {
 	r.b.tenure.Work(1)
 	r.b.shard.SaveConsumers(rows, urgent, func(err error) {
 		r.b.tenure.Work(-1)
-		result <- err
+		done(err)
 	})
-	return result
 }
 
 // need is which entries a consumer has not had.
