@@ -135,8 +135,8 @@ type execution struct {
 	// mayNotWait means that it may have had an effect after which a wait counts as a failure. transacted means that it
 	// has added work without a key in a transaction, which is such an effect.
 	mayNotWait, transacted bool
-	// mayHaveAdded means that it has tried to add a post, a job, a run or a signal, and added that it has done so without
-	// a key. A wait then leaves doubt.
+	// mayHaveAdded means that it has tried to add a post, a job, a run or a signal, and added that it has done so
+	// without a key. A wait then leaves doubt.
 	mayHaveAdded, added bool
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
