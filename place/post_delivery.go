@@ -93,7 +93,7 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		return hooks.Handle(self, "post", reflect.ValueOf(note).Elem().Interface(), carry.Set(m.Post.Carried),
 			func() error { return note.Cast(state, self) })
 	}
-	return true, a.receive(m.Post, func() error { return a.calls.handleOnce(message.Stamp, handle) })
+	return true, a.receive(m.Post, func() error { return a.calls.handleOnce(message, handle) })
 }
 
 // receive runs the handler of a post, unless that has taken effect already.

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -25,13 +26,16 @@ type oncePost struct {
 	Name   string
 	Fields int
 	Data   []byte
+	// Position is a second stamp, or empty: see positionStamp.
+	Position []byte
 }
 
 // wrapperLimit is for a value that contains an encoded message or argument, whose size has been checked.
 var wrapperLimit = codec.Limit{Bytes: 2 * maxItem, What: "the message"}
 
-func wrapOnce(item *store.Item, stamp string) error {
-	data, err := codec.MarshalWithin(reflect.ValueOf(oncePost{[]byte(stamp), item.Name, item.Fields, item.Data}), wrapperLimit)
+func wrapOnce(item *store.Item, stamp, position string) error {
+	wrapped := oncePost{[]byte(stamp), item.Name, item.Fields, item.Data, []byte(position)}
+	data, err := codec.MarshalWithin(reflect.ValueOf(wrapped), wrapperLimit)
 	item.Name = oncePostName
 	item.Fields = 0
 	item.Data = data
@@ -84,13 +88,54 @@ func (r txRow) newTicket(ctx context.Context) (*ticket, error) {
 	return t, t.follow(ctx, trail, r.to.name())
 }
 
-// handleOnce runs the handler of a post, unless a call or a post with its stamp has taken effect.
-func (l *callLedger) handleOnce(text []byte, handle func() error) error {
-	a := l.a
+// positionStamp returns a stamp for the post of a turn that does not depend on its content, or "". By that, a rerun is
+// recognized on a build whose message has other fields. It cannot be the only stamp, because goroutines post in any
+// order.
+func (r txRow) positionStamp(ctx context.Context, tx *db.Tx, first stamp) string {
+	c := rerunnable(ctx)
+	if c == nil || first.sort != stampDerived || !r.content.IsValid() {
+		return ""
+	}
+	position := c.added.nextIn(tx, digestOf(c.root(), "position", r.item.To, r.item.Key, messageName(r.content.Type())))
+	s := stamp{sort: stampDerived, id: deriveID(position, c.instance), ttl: first.ttl}
+	s.fingerprint = nestedFingerprint(r.content)
+	return s.encode()
+}
+
+// isFromOtherBuild reports whether another build has sent a post at the position of a stamp. If not, it returns the
+// receipts for that position.
+func (l *callLedger) isFromOtherBuild(text []byte) (repeated bool, _ []store.Receipt, _ error) {
 	if len(text) == 0 {
-		return handle()
+		return false, nil, nil
 	}
 	s, err := parseStamp(string(text))
+	if err != nil {
+		return false, nil, fmt.Errorf("invalid stamp: %w", err)
+	}
+	found, err := l.receiptOf("", &s)
+	if err != nil {
+		return false, nil, err
+	}
+	if found.Outcome != nil && found.Digest != s.digest && s.matches(fingerprint{found.Digest, found.Detail}) {
+		return true, nil, nil
+	}
+	return false, l.receiptsOfPost(s), nil
+}
+
+func (l *callLedger) receiptsOfPost(s stamp) []store.Receipt {
+	reply := true // of each call that a post stands for
+	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(l.a.clock().Now().Add(s.ttl)), Digest: s.digest,
+		Detail: s.storedDetail(), Outcome: encodeOutcome(&reply, nil)}
+	return l.withCopy("", &s, receipt)
+}
+
+// handleOnce runs the handler of a post, unless a call or a post with its stamp has taken effect.
+func (l *callLedger) handleOnce(m oncePost, handle func() error) error {
+	a := l.a
+	if len(m.Stamp) == 0 {
+		return handle()
+	}
+	s, err := parseStamp(string(m.Stamp))
 	if err != nil {
 		return fmt.Errorf("invalid stamp: %w", err)
 	}
@@ -106,15 +151,19 @@ func (l *callLedger) handleOnce(text []byte, handle func() error) error {
 		l.renew(&stampedCall{stamp: s}, found)
 		return nil
 	}
-	if err := handle(); err != nil || hooks.Taken(a.self) {
+	repeated, ofPosition, err := l.isFromOtherBuild(m.Position)
+	if err != nil {
+		return err
+	}
+	if repeated {
+		a.createsNothing()
+		a.machine.setEvent(false)
+	} else if err := handle(); err != nil || hooks.Taken(a.self) {
 		return err
 	}
 	if s.sort == stampOnce {
 		s.ttl = max(s.ttl, a.d.keepsReceipts())
 	}
-	reply := true // of each call that a post stands for
-	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Digest: s.digest,
-		Detail: s.storedDetail(), Outcome: encodeOutcome(&reply, nil)}
-	a.work().addReceipts(l.withCopy("", &s, receipt)...)
+	a.work().addReceipts(append(l.receiptsOfPost(s), ofPosition...)...)
 	return nil
 }

@@ -188,10 +188,11 @@ func (p txPost) join(ctx context.Context, err error) (bool, error) {
 		if err := o.applyTo(&item, receiver.p.clock); err != nil {
 			return txwork.Work{}, err
 		}
-		if _, err := identifyDetached(ctx, tx, &item, "", placehook.ComparedValue(ctx, p.message.Interface())); err != nil {
+		content := placehook.ComparedValue(ctx, p.message.Interface())
+		if _, err := identifyDetached(ctx, tx, &item, "", content); err != nil {
 			return txwork.Work{}, err
 		}
-		row := txRow{to: receiver, item: item, awaited: replaced != nil}
+		row := txRow{to: receiver, item: item, content: content, awaited: replaced != nil}
 		if replaced != nil {
 			row.query, row.key = replaced.query, hooks.KeyOf(replaced.opts)
 		}
@@ -224,6 +225,7 @@ func (o PostOption) suitsPost(hasSender bool) bool {
 type txRow struct {
 	to      target
 	item    store.Item
+	content reflect.Value // the message of a post, or invalid
 	awaited bool
 	// query is the call that it stands for, if that has a key.
 	query reflect.Value
@@ -238,7 +240,7 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 	}
 	t, err := r.ticket(ctx)
 	if err == nil && t != nil {
-		err = wrapOnce(&r.item, t.encode())
+		err = wrapOnce(&r.item, t.encode(), r.positionStamp(ctx, tx, t.stamp))
 	}
 	if err != nil {
 		return txwork.Work{}, err
