@@ -91,6 +91,9 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			Instance: p.Instance,
 		}, deliveryTime(r))
 	}
+	if err == nil && c.dropLetterOfCopy(p.Item) != nil {
+		return pace.ScanRetry // the receiver recognizes the repeat
+	}
 	if err == nil {
 		c.p.step("after post", p.From)
 		c.p.office.delivered.Add(1)

@@ -167,3 +167,14 @@ func (l *callLedger) handleOnce(m oncePost, handle func() error) error {
 	a.work().addReceipts(append(l.receiptsOfPost(s), ofPosition...)...)
 	return nil
 }
+
+// dropLetterOfCopy is called when a post has taken effect. The dead letter of another copy of it could be retried after
+// the receipt has expired. It stays in the shard where it has failed, which may have been split since.
+func (c *courier) dropLetterOfCopy(post store.Item) error {
+	if post.Name != oncePostName {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), store.Timeout)
+	defer cancel()
+	return c.t.store.DeleteLetterOfCopy(ctx, post)
+}

@@ -240,6 +240,9 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 	}
 	t, err := r.ticket(ctx)
 	if err == nil && t != nil {
+		if t.sort == stampDerived { // all copies are one post, with the same nested calls and one dead letter
+			r.item.Instance = t.id[:instanceLength]
+		}
 		err = wrapOnce(&r.item, t.encode(), r.positionStamp(ctx, tx, t.stamp))
 	}
 	if err != nil {

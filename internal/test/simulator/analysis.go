@@ -271,9 +271,7 @@ func (a *analysis) checkCharges() {
 		}
 		facts := append(a.restoreFacts(), payout)
 		if op != nil {
-			// After a restore, the rounds of a repeating reminder are not the same occurrences.
-			repeats := len(a.restores) > 0 && slices.ContainsFunc(a.plan.lineage(op), (*Op).repeats)
-			if repeats || a.mayRepeat(t) {
+			if len(a.restores) > 0 && !a.plan.hasFixedPosition(op) || a.mayRepeat(t) {
 				continue
 			}
 			facts = a.factsOf(t)

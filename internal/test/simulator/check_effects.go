@@ -273,6 +273,8 @@ func (a *analysis) revocation(e *effect) (revoked bool, by Duration) {
 		case !e.bound && !other.bound: // they may overlap, and one that has failed may have taken effect
 			revoked = revoked || other.op.To == e.op.To
 		case !e.bound || !other.bound || other.by.process != e.by.process:
+		case !after && other.op.repeats() && e.op.Do == Remind && a.hasLetter(other.op): // its last round cancels the name
+			revoked = true
 		case after && a.possible(other.by):
 			revoked = true
 			if a.committed[other.by] {
