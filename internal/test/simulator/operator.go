@@ -183,7 +183,7 @@ func (o operator) removeNode(*Action) error {
 
 // retrying runs f through one node after another until it succeeds, as an operator would.
 func (w *world) retrying(f func(operator) error) (err error) {
-	const tries = 30
+	const tries = 100 // they outlast several long outages in a row
 	for try := range tries {
 		err = w.operate(try, f)
 		if err == nil {
