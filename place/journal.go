@@ -167,8 +167,8 @@ func (l *callLedger) commitReceipt(done commitWatcher, copies ...store.Receipt) 
 // atMostOnce calls do, unless an earlier run of the turn of ctx has: then it returns that result. request says what do
 // does to the named process.
 func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do func() (R, error)) (r R, err error) {
-	c := liveCause(ctx)
-	if c == nil || !c.a.asTarget().hasRows() {
+	c := rerunnable(ctx)
+	if c == nil {
 		return do()
 	}
 	if inTurn := hooks.Sender(ctx); inTurn != nil { // as for a call

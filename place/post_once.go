@@ -51,7 +51,7 @@ func unwrapOnce(name string, fields int, data []byte) (m oncePost, err error) {
 	return m, err
 }
 
-// rerunnable returns the cause of ctx if a rerun of its turn must not repeat work, as in atMostOnce.
+// rerunnable returns the cause of ctx if a rerun of its turn must not repeat work.
 func rerunnable(ctx context.Context) *cause {
 	if c := liveCause(ctx); c != nil && c.a.asTarget().hasRows() {
 		return c

@@ -69,7 +69,7 @@ func (r *Run) policy(e entry, opts []StepOption) policy {
 	p := policyOf(opts)
 	defaults := r.x.def.options
 	p.timeout = cmp.Or(p.timeout, defaults.Timeout, defaultTimeout)
-	if !e.isUndo() { // an undo is no less needed for being late
+	if !e.isUndo() { // a late undo is still needed
 		p.deadline = cmp.Or(p.deadline, defaults.Deadline)
 	}
 	if p.attempts == 0 && p.period == 0 {

@@ -263,7 +263,7 @@ func (s *state) definition(self *banyan.Self) *definition {
 }
 
 func (s *state) park(self *banyan.Self, problem string) {
-	// Of several blocked branches, any may be the first to stop the function. That is no news.
+	// Of several blocked branches, any may be the first to stop the function. Keep the reported problem.
 	if known := cmp.Or(s.Problem, s.formerProblem); problem != known && s.isBlockedBy(known) && s.isBlockedBy(problem) {
 		problem = known
 	}
