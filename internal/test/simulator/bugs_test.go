@@ -164,7 +164,7 @@ var injectedBugs = map[string]injectedBug{
 		"if n.writes && !to.Receipts && !idempotent {", "if n.writes && !to.Receipts && !idempotent && !BUG {",
 		having(2, rerun(func(op *Op) bool { return op.Do == Call && !traitsOf(op.To).durable })), twice...),
 	"post-from-goroutine-is-not-journaled": bug("place/journal.go",
-		"if c == nil || !c.a.asTarget().hasRows() {", "if c == nil || !c.a.asTarget().hasRows() || BUG {",
+		"c := rerunnable(ctx)\n\tif c == nil {", "c := rerunnable(ctx)\n\tif c == nil || BUG {",
 		having(1, rerun(func(op *Op) bool { return op.Do == Post && op.Via != ViaSelf })), twice...),
 	"early-cast-is-sent-again": bug("place/journal.go",
 		"if earlier != nil {", "if earlier != nil && !BUG {",
