@@ -75,7 +75,8 @@ func (n node) open() (p *plan, keys []string, children []node) {
 	p = n.plan.pointee()
 	switch {
 	case p.class == classStruct && r.major() == majorMap:
-		for i, e := range r.entries() {
+		entries, _ := r.fieldEntries(p)
+		for i, e := range entries {
 			add(string(e.key), p.fields[i].plan, e.value)
 		}
 	case p.class == classMap && r.major() == majorMap:

@@ -264,12 +264,17 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 	var few [32]bool
 	found := append(few[:0], make([]bool, len(p.fields))...)
 	var dropped []string
-	next := 0 // the likely index of the next field
+	var unknown []byte // of a protobuf message
+	next := 0          // the likely index of the next field
 	for range d.length(majorMap) {
 		if !d.isString() {
 			return nil, fmt.Errorf("the stored value is a map, which does not fit %v", p.typ)
 		}
 		key := d.item()
+		if p.unknown != nil && bytes.Equal(key, unknownKey) && d.isString() {
+			unknown = d.bytes()
+			continue
+		}
 		if next == len(p.fields) || !bytes.Equal(p.fields[next].key, key) {
 			i, ok := slices.BinarySearchFunc(p.fields, key, func(f *field, key []byte) int { return bytes.Compare(f.key, key) })
 			if !ok {
@@ -303,6 +308,12 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 	}
 	if k != nil && !sortEntries(k.fields) {
 		return nil, errDamaged
+	}
+	p.clearUnknown(v)
+	if unknown != nil {
+		if err := p.setUnknown(v, unknown); err != nil {
+			return nil, err
+		}
 	}
 	if d.audit != nil {
 		if k == nil && !slices.Contains(found, false) {

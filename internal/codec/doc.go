@@ -7,7 +7,7 @@
 //
 //   - cbor.go reads and writes CBOR items.
 //   - plan.go compiles a Go type; encode.go and decode.go run the result. opaque.go, time.go and dynamic.go handle
-//     marshalers, times and interfaces.
+//     marshalers, times and interfaces, and protobuf.go generated messages.
 //   - kept.go holds the fields that a build does not know, and carry.go follows them through a change of the value.
 //   - legacy.go reads and writes the Erlang terms of earlier releases.
 //   - message.go reads stored replies, posts, jobs and reminders, and columns.go compares messages across builds.

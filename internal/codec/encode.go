@@ -82,24 +82,39 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 		if e.omitZero {
 			return e.sparse(p, v)
 		}
-		var hinted []*field
-		if e.hints {
-			hinted = p.hinted
-		}
-		e.buf = appendLen(e.buf, majorMap, len(p.fields)+len(hinted))
-		for _, f := range hinted {
-			e.buf = append(e.buf, f.hint...)
-		}
-		for _, f := range p.fields {
-			e.buf = append(e.buf, f.key...)
-			if f.hidden && slices.Contains(e.absent, f) {
-				e.buf = append(e.buf, itemAbsent)
-			} else if err := e.value(f.plan, f.in(v)); err != nil {
-				return at("."+f.goPath, err)
-			}
-		}
+		return e.structure(p, v)
 	default:
 		return e.reference(p, v)
+	}
+	return nil
+}
+
+func (e *encoder) structure(p *plan, v reflect.Value) error {
+	var hinted []*field
+	if e.hints {
+		hinted = p.hinted
+	}
+	unknown, err := p.unknownBytes(v)
+	if err != nil {
+		return err
+	}
+	e.buf = appendLen(e.buf, majorMap, len(p.fields)+len(hinted)+min(len(unknown), 1))
+	if len(unknown) > 0 {
+		e.buf = append(e.buf, unknownKey...)
+		if err := e.byteString(unknown); err != nil {
+			return err
+		}
+	}
+	for _, f := range hinted {
+		e.buf = append(e.buf, f.hint...)
+	}
+	for _, f := range p.fields {
+		e.buf = append(e.buf, f.key...)
+		if f.hidden && slices.Contains(e.absent, f) {
+			e.buf = append(e.buf, itemAbsent)
+		} else if err := e.value(f.plan, f.in(v)); err != nil {
+			return at("."+f.goPath, err)
+		}
 	}
 	return nil
 }

@@ -218,6 +218,8 @@ func (r *jsonReader) structure(p *plan, v reflect.Value) error {
 	return r.object(p.expected, func(name string) error {
 		i := slices.IndexFunc(fields, func(f *field) bool { return f.name == name })
 		switch {
+		case name == unknownName && p.unknown != nil:
+			return r.unknownBytes(p, v)
 		case i < 0:
 			return unknownField(name, fields)
 		case found[i]:
@@ -229,6 +231,18 @@ func (r *jsonReader) structure(p *plan, v reflect.Value) error {
 		}
 		return nil
 	})
+}
+
+// unknownBytes reads the unknown fields of a protobuf message.
+func (r *jsonReader) unknownBytes(p *plan, v reflect.Value) error {
+	text, err := r.string(func() string { return "the unknown fields of a protobuf message, in base64" })
+	if err == nil {
+		text, err = fromBase64(text)
+	}
+	if err != nil {
+		return at("."+unknownName, err)
+	}
+	return p.setUnknown(v, []byte(text))
 }
 
 func unknownField(name string, fields []*field) error {

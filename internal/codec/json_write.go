@@ -59,7 +59,7 @@ func (w *jsonWriter) value(p *plan, v reflect.Value) error {
 	}
 	switch p.class {
 	case classStruct:
-		return w.structure(form, v)
+		return w.structure(p, form, v)
 	case classList:
 		return w.list(p, v)
 	case classMap:
@@ -170,13 +170,17 @@ func (w *jsonWriter) member(i int, name string) {
 	w.buf = append(appendQuoted(w.buf, name), ':')
 }
 
-func (w *jsonWriter) structure(form *jsonForm, v reflect.Value) error {
+func (w *jsonWriter) structure(p *plan, form *jsonForm, v reflect.Value) error {
 	w.raw("{")
 	for i, f := range form.fields {
 		w.member(i, f.name)
 		if err := w.value(f.plan, f.in(v)); err != nil {
 			return at("."+f.name, err)
 		}
+	}
+	if unknown, _ := p.unknownBytes(v); len(unknown) > 0 { // the encoder has accepted v
+		w.member(len(form.fields), unknownName)
+		w.base64(unknown)
 	}
 	w.raw("}")
 	return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/protomsg"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -158,6 +159,9 @@ func (m member) isEmpty(v reflect.Value) bool {
 func (d *decoder) term(p *plan, v reflect.Value, decl *reflect.StructField) (*kept, error) {
 	term := d.bytes()
 	t := transcoder{d: termReader(term), rules: d.rules, depth: d.depth}
+	if t.d.Peek() == etf.KindBinary && protomsg.Is(p.typ) && !speaksTerms(p.typ) {
+		return nil, byWire.read(v.Addr(), term)
+	}
 	if !t.isLeaf(p, decl) {
 		if err := t.value(p, decl); err != nil {
 			return nil, err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/protomsg"
 )
 
 // marshaler is a pair of methods by which a type encodes itself. The tag is stored with the bytes, so a type can gain
@@ -126,7 +127,8 @@ func declares(t, method reflect.Type) bool {
 }
 
 func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
-	if n, ok := v.Addr().Interface().(*big.Int); v.IsZero() || ok && n.Sign() == 0 { // many methods fail on a zero value
+	n, isBig := v.Addr().Interface().(*big.Int)
+	if v.IsZero() || isBig && n.Sign() == 0 || p.storedAsWire() && isEmpty(p, v) { // many methods fail on a zero value
 		e.buf = append(e.buf, itemUndefined)
 		return nil
 	}
@@ -147,6 +149,10 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	back := reflect.New(p.typ)
 	if err := m.read(back, data); err != nil {
 		return fmt.Errorf("%v cannot read what its %s wrote: %w", p.typ, m.name, err)
+	}
+	if p.protobuf && !p.storedAsWire() && !e.omitZero && protomsg.Size(back) < protomsg.Size(v.Addr()) {
+		e.buf = e.buf[:start] // the marshaler omits unknown fields
+		return e.opaque(&plan{typ: p.typ, class: classOpaque, marshalers: []marshaler{byWire}, protobuf: true}, v)
 	}
 	var lost []entry
 	for _, f := range p.visible {
@@ -179,6 +185,9 @@ func (c *compiler) visibleFields(t reflect.Type) (list []*field) {
 			continue
 		}
 		p, _ := c.plan(decl.Type)
+		if p != nil && p.needsWire() { // its caches would look like data that the marshalers omit
+			p = nil
+		}
 		name := storedName(decl)
 		list = append(list, &field{name: name, key: appendString(nil, name), goPath: decl.Name, index: decl.Index, decl: decl, plan: p})
 	}

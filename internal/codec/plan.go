@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync"
 
+	"github.com/banyan-go/banyan/internal/protomsg"
 	"github.com/banyan-go/banyan/internal/readmostly"
 )
 
@@ -46,8 +47,10 @@ type plan struct {
 	id, label *field   // see carry.go; either may be nil
 	root      bool     // the plan is that of a state, whose unexported fields are not saved
 	skipped   []error  // of a root: why exported fields of embedded structs are not saved
+	unknown   []*field // the unknown fields of the protobuf messages that it is or embeds; they have no plan
 
 	// Of opaque types.
+	protobuf   bool        // it is a generated message
 	marshalers []marshaler // the first writes, all read
 	visible    []*field    // see visibleFields
 }
@@ -110,16 +113,21 @@ func (c *compiler) plan(t reflect.Type) (*plan, error) {
 	marshalers := marshalersOf(t)
 	if len(marshalers) == 0 || marshalers[0].tag != tagTerm && !hasInterface(t) {
 		err := c.structure(p)
-		if err == nil {
+		switch {
+		case err == nil && !hasOpaqueAPI(t) && (len(marshalers) == 0 || !p.needsWire()):
 			return p, nil
-		}
-		if len(marshalers) == 0 {
+		case len(marshalers) == 0 && protomsg.Is(t):
+			marshalers = []marshaler{byWire}
+		case len(marshalers) == 0:
 			c.forget(before)
 			return nil, err
 		}
 		c.forget(before + 1)
 	}
-	*p = plan{typ: t, class: classOpaque, marshalers: marshalers}
+	*p = plan{typ: t, class: classOpaque, marshalers: marshalers, protobuf: protomsg.Is(t)}
+	if p.storedAsWire() {
+		return p, nil
+	}
 	p.visible = c.visibleFields(t)
 	return p, nil
 }

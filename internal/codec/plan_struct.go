@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/protomsg"
 )
 
 // field is a saved field of a struct. The fields of embedded structs count as those of the outer one.
@@ -104,6 +105,9 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 	}
 	for i := range t.NumField() {
 		decl := t.Field(i)
+		if decl.Name == "unknownFields" && protomsg.Is(t) {
+			p.unknown = append(p.unknown, &field{goPath: prefix + decl.Name, index: append(slices.Clip(index), i), decl: decl})
+		}
 		if excluded(decl) || isProtobufCache(t, decl) {
 			continue
 		}
@@ -153,15 +157,9 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 	return list, nil
 }
 
-// isProtobufCache reports whether f is one of the fields that a generated message has besides its data.
-func isProtobufCache(t reflect.Type, f reflect.StructField) bool {
-	return strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/") &&
-		(f.Name == "state" || f.Name == "sizeCache" || f.Name == "unknownFields")
-}
-
 // flattens reports whether the fields of an embedded t become fields of the outer struct.
 func (c *compiler) flattens(t reflect.Type, hidden bool) bool {
-	if t.Kind() != reflect.Struct || isTime(t) || isTable(t) {
+	if t.Kind() != reflect.Struct || isTime(t) || isTable(t) || hasOpaqueAPI(t) {
 		return false
 	}
 	if hidden || len(marshalersOf(t)) == 0 {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/protomsg"
 )
 
 // location is a place in a type.
@@ -182,6 +184,9 @@ func compatible(was shape, p *plan, inKey bool) bool {
 	case classOpaque: // only the type knows its bytes, so it must be the same one, at most renamed or moved
 		if inKey && (now.Class != classOpaque || now.Tag != was.Tag) { // rows are found by the bytes of their keys
 			return false
+		}
+		if was.Tag == tagTerm && protomsg.Is(p.typ) && was.Name == p.typ.Name() { // it reads its wire bytes with any API
+			return true
 		}
 		name, _, _ := strings.Cut(p.typ.Name(), "[")
 		return (name == strings.Split(was.Name, "[")[0] || p.typ.PkgPath() == was.Package && kindsOf(p.typ) == was.Kinds) &&

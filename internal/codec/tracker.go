@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/protomsg"
 )
 
 // Tracker follows one state from capture to capture. After New, call Load if something is stored, and then Begin.
@@ -168,7 +170,10 @@ func isEmpty(p *plan, v reflect.Value) bool {
 	case p.class == classTable:
 		return (*tableIn(v)).Len() == 0
 	case p.class == classStruct:
-		return !slices.ContainsFunc(p.fields, func(f *field) bool { return !isEmpty(f.plan, f.in(v)) })
+		unknown, _ := p.unknownBytes(v) // the capture reports an error
+		return len(unknown) == 0 && !slices.ContainsFunc(p.fields, func(f *field) bool { return !isEmpty(f.plan, f.in(v)) })
+	case p.storedAsWire():
+		return protomsg.Size(v.Addr()) == 0
 	case v.Kind() == reflect.Map || v.Kind() == reflect.Slice:
 		return v.Len() == 0
 	}
@@ -188,7 +193,12 @@ func (t *Tracker) RollBack() error {
 func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) error {
 	if p.class == classStruct && known[0] != itemAbsent {
 		r := reader{rest: known}
-		for i, was := range r.entries() {
+		entries, unknown := r.fieldEntries(p)
+		p.clearUnknown(v)
+		if unknown != nil {
+			p.unknown[0].in(v).SetBytes(bytes.Clone(unknown))
+		}
+		for i, was := range entries {
 			if err := t.rollBack(e, p.fields[i].plan, p.fields[i].in(v), was.value); err != nil {
 				return err
 			}
@@ -207,7 +217,8 @@ func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) e
 func (t *Tracker) Largest() (name string, size int) {
 	if p := t.typ.plan; p.class == classStruct {
 		r := reader{rest: t.known}
-		for i, e := range r.entries() {
+		entries, _ := r.fieldEntries(p)
+		for i, e := range entries {
 			if len(e.value) > size {
 				name, size = p.fields[i].goPath, len(e.value)
 			}

@@ -44,7 +44,7 @@ func StateType(ptr reflect.Type) (*Type, error) {
 }
 
 func (c *compiler) root(t reflect.Type) (*plan, error) {
-	if t.Kind() != reflect.Struct || isTable(t) {
+	if t.Kind() != reflect.Struct || isTable(t) || hasOpaqueAPI(t) {
 		return c.plan(t)
 	}
 	p := &plan{typ: t, root: true}
@@ -286,6 +286,9 @@ func (t *Type) copySaved(to, from reflect.Value) {
 		return
 	}
 	for _, f := range t.plan.fields {
+		f.in(to).Set(f.in(from))
+	}
+	for _, f := range t.plan.unknown {
 		f.in(to).Set(f.in(from))
 	}
 }
