@@ -49,10 +49,27 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 			err = c.declaration(x.placed(), x.placed().name, []string{x.placed().name})
 		}
 		if err != nil {
-			break
+			return c.checked, err
 		}
 	}
-	return c.checked, err
+	return c.checked, c.undeclared()
+}
+
+var errUndeclared = errors.New("it has stored entities, but this build does not declare it: if the kind was renamed, " +
+	"all its keys read as absent under the new name")
+
+// undeclared warns of the stored kinds that the build lacks.
+func (c *checker) undeclared() error {
+	kinds, err := userKinds(c.ctx, c.db)
+	if err != nil {
+		return err
+	}
+	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return slices.Contains(c.kinds, kind) })
+	kinds, err = withEntities(c.ctx, c.db, kinds)
+	for _, kind := range kinds {
+		c.report(placehook.Finding{Name: kind, Whole: true, Warning: true, Err: errUndeclared})
+	}
+	return err
 }
 
 type checker struct {

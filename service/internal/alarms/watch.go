@@ -59,6 +59,7 @@ func (s *Set) WatchDatabase(c *cluster.Cluster, d *db.DB) {
 func (s *Set) WatchProcesses(p *place.Placer) {
 	s.placer = p
 	s.watchShards()
+	s.watchKinds()
 	s.watchOutbox()
 	s.watchUnique()
 	s.watchCommits()

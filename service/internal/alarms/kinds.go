@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package alarms
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+const kindUndeclared sysmon.Kind = "kind is not declared"
+
+const (
+	// kindsSettle lets a node that has just joined start its kinds.
+	kindsSettle = 15 * time.Second
+	// kindsRecheck is the pause while the alarm is raised, and after a failed check. It also bounds a check.
+	kindsRecheck = time.Minute
+)
+
+// kindWatch looks for stored entities that no node declares. Only a node that joins or exits can cause that, so a
+// cluster without changes reads nothing.
+type kindWatch struct {
+	s *Set
+
+	// Only the monitor uses these.
+	members []uint64  // their instances, in order
+	due     time.Time // of the next check
+
+	checking atomic.Bool
+	clean    atomic.Bool                      // the last check has found nothing, with the current members
+	readings atomic.Pointer[[]sysmon.Reading] // of the last check that succeeded
+}
+
+func (s *Set) watchKinds() {
+	w := &kindWatch{s: s}
+	w.readings.Store(new([]sysmon.Reading))
+	s.monitor.AddSource(w.read)
+}
+
+// read checks in the background, because the monitor's other sources must not wait for the database.
+func (w *kindWatch) read(now time.Time) []sysmon.Reading {
+	if w.checking.Load() {
+		return *w.readings.Load()
+	}
+	if members := w.currentMembers(); !slices.Equal(members, w.members) {
+		w.members = members
+		w.due = now.Add(kindsSettle)
+		w.clean.Store(false)
+	}
+	if !w.clean.Load() && !now.Before(w.due) {
+		w.due = now.Add(kindsRecheck)
+		w.checking.Store(true)
+		if _, err := banyan.Go(w.s.node, w.check); err != nil {
+			w.checking.Store(false)
+		}
+	}
+	return *w.readings.Load()
+}
+
+func (w *kindWatch) currentMembers() (instances []uint64) {
+	for m := range w.s.cluster.Members() {
+		if !m.State.Over() {
+			instances = append(instances, m.Instance)
+		}
+	}
+	slices.Sort(instances)
+	return instances
+}
+
+func (w *kindWatch) check(self *banyan.Self) error {
+	defer w.checking.Store(false)
+	ctx, cancel := context.WithTimeout(self.Context(), kindsRecheck)
+	defer cancel()
+	kinds, err := placeHooks.UndeclaredKinds(ctx, w.s.placer)
+	if err != nil { // the database and the connections have alarms of their own
+		return nil
+	}
+	var list []sysmon.Reading
+	for _, kind := range kinds {
+		list = append(list, sysmon.Reading{Kind: kindUndeclared, On: kind, Over: true,
+			Text: fmt.Sprintf("the kind %q has stored entities, but no running node declares it", kind),
+			Advice: "If it was renamed, its keys read as absent under the new name: deploy the old name again. The data " +
+				"is intact. To delete it, declare the kind with place.ExpireAfter until it has no keys."})
+	}
+	w.readings.Store(&list)
+	w.clean.Store(len(list) == 0)
+	return nil
+}
