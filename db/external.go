@@ -52,7 +52,7 @@ func (e *unavailableError) Error() string {
 // alarm has its own advice.
 func (e *unavailableError) Is(target error) bool {
 	switch target {
-	case external.ErrRefused, external.ErrSuperseded, external.ErrNoStandby:
+	case external.ErrRefused, external.ErrSuperseded, external.ErrNoStandby, external.ErrLogin:
 		return errors.Is(e.cause, target)
 	}
 	return target == ErrNoQuorum

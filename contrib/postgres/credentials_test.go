@@ -209,6 +209,24 @@ func TestWrongPasswordFileIsNotLoaded(t *testing.T) {
 	check(t, e.Health().Credentials)
 }
 
+func TestChangedPasswordIsReportedAsRefusedLogin(t *testing.T) {
+	t.Parallel()
+	server := serverWithRole(t)
+	e, err := engine.Open(strings.Replace(urlOfRole(server.Port), "shop@", "shop:first@", 1), "shop")
+	check(t, err)
+	defer e.Close()
+	_, err = e.Prepare(t.Context())
+	check(t, err)
+	query(t, server.Postgres, "ALTER ROLE shop PASSWORD 'second'")
+	query(t, server.Postgres, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'shop'")
+	conformance.Eventually(t, func() error {
+		if _, err := e.Leases(t.Context()); !errors.Is(err, external.ErrLogin) {
+			return fmt.Errorf("got %v, want a refused login", err)
+		}
+		return nil
+	})
+}
+
 // openError returns the error of a start, which must be a refusal and not a wait for the server.
 func openError(t *testing.T, url string) string {
 	t.Helper()

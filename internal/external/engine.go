@@ -109,6 +109,8 @@ var (
 	ErrNotApplied = errors.New("not applied")
 	// ErrRefused marks an error of the server that a repetition does not cure. Nothing was changed.
 	ErrRefused = errors.New("refused")
+	// ErrLogin marks a connection that the server has refused for its user or password.
+	ErrLogin = errors.New("the login was refused")
 	// ErrSuperseded marks the refusal of a former primary.
 	ErrSuperseded = errors.New("a standby has been promoted in its place")
 	// ErrNoStandby marks a failure while Health.NoStandby is set.

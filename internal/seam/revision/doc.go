@@ -11,4 +11,4 @@
 package revision
 
 // Number is the current revision.
-const Number = 4
+const Number = 5

@@ -43,6 +43,9 @@ func outageAdvice(err error) string {
 	switch {
 	case errors.Is(err, external.ErrNoStandby):
 		return "The server is running. Start its synchronous standby, or change synchronous_standby_names."
+	case errors.Is(err, external.ErrLogin):
+		return "The server or its pooler is running, but refuses the login. Correct the user and password of -postgres, " +
+			"or finish their rotation on the server."
 	case errors.Is(err, external.ErrSuperseded):
 		return "Stop the former primary, and check that -postgres leads to the new one. If the promotion was a mistake, " +
 			"stop the promoted server and all nodes instead, and start the nodes again."

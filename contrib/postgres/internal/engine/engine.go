@@ -190,7 +190,9 @@ func (e *Engine) awaitConn(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Co
 	e.connector.credentials.deferred.Store(false)
 	// In a rotation, the server and the node get the new credentials at different times. Open connections still work.
 	rotating := e.accepted.Load() && strings.HasPrefix(code(err), invalidAuthorization)
-	if isRefusal(code(err)) && !rotating {
+	if rotating {
+		err = marked{err, external.ErrLogin}
+	} else if isRefusal(code(err)) {
 		return nil, marked{err, external.ErrRefused}
 	}
 	return nil, marked{err, external.ErrNotApplied}
