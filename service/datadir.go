@@ -44,7 +44,8 @@ func (c *config) warnOfOtherData(log *slog.Logger) (warned bool) {
 		warned = true
 		log.Warn("data directory belongs to another node name, and is not used", "dir", filepath.Join(c.data, owner),
 			"owner", owner, "using", c.dataDir(), "remedy", "to use that data, stop this node and start it with -node "+owner+
-				"; to rename a node, restore a backup; if the data is obsolete, delete the directory")
+				"; to rename a node, restore a backup; if the data is obsolete, delete the directory "+
+				"(on Kubernetes, replace the pod's volume claim)")
 	}
 	return warned
 }

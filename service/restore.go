@@ -89,7 +89,7 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 	}
 	if errors.Is(err, db.ErrExists) {
 		return fmt.Errorf("-restore %s: nothing was restored because a node created tables first: stop all nodes, "+
-			"and start them with -restore and an empty -data: %w", name, err)
+			"and start them with -restore and an empty -data (on Kubernetes, delete the volume claims): %w", name, err)
 	}
 	if err != nil {
 		return fmt.Errorf("-restore %s: %w", name, err)

@@ -106,7 +106,9 @@ restored in that case.`,
 			return i.Restore(ctx, r)
 		})
 		if errors.Is(err, db.ErrExists) {
-			err = fmt.Errorf("%w: nothing was restored. Restore into a new database: start the service with an empty -data directory and with -restore FILE or -restore -", err)
+			err = fmt.Errorf("%w: nothing was restored. Restore into a new database: "+
+				"start the service with an empty -data directory (on Kubernetes, scale to 0 and delete the volume claims) "+
+				"and with -restore FILE or -restore -", err)
 		} else if err == nil && paused {
 			fmt.Fprintln(c.ErrOrStderr(), `restored the backup; its work is paused until you run "banyan job resume --all"`)
 		} else if err == nil {

@@ -22,10 +22,13 @@ func WarnIfExposed(log *slog.Logger, path string, group bool) {
 	if err != nil || Private(info.Mode(), group) { // the reader of the file reports the error
 		return
 	}
-	remedy := "chmod 400 it, and replace the secrets in it"
+	remedy := "chmod 400 it" + ModeOnKubernetes + ", and replace the secrets in it"
 	if Private(info.Mode(), true) {
 		remedy = "chmod 400 it, or set -cookie-group (dist.Config.CookieGroup)"
 	}
 	log.Warn("credential file is accessible to other users",
 		"file", path, "mode", fmt.Sprintf("%04o", info.Mode().Perm()), "remedy", remedy)
 }
+
+// ModeOnKubernetes follows the advice to run chmod, which a pod cannot do for the file of a secret.
+const ModeOnKubernetes = " (on Kubernetes, give the secret's volume defaultMode: 0440, and set BANYAN_COOKIE_GROUP=true)"

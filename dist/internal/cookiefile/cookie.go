@@ -60,9 +60,11 @@ func Read(path string, group bool) (string, error) {
 	}
 	switch mode := info.Mode().Perm(); {
 	case !setting.Private(mode, true):
-		return "", fmt.Errorf("dist: the cookie file %s can be read or written by others (mode %04o): chmod 400 it, and change the cookie", path, mode)
+		return "", fmt.Errorf("dist: the cookie file %s can be read or written by others (mode %04o): "+
+			"chmod 400 it%s, and change the cookie", path, mode, setting.ModeOnKubernetes)
 	case !setting.Private(mode, group):
-		return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): chmod 400 it, or set CookieGroup", path, mode)
+		return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): "+
+			"chmod 400 it, or set -cookie-group (BANYAN_COOKIE_GROUP, dist.Config.CookieGroup)", path, mode)
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxCookieFile {
 		return "", fmt.Errorf("dist: invalid cookie file %s: it has %d bytes and mode %v", path, info.Size(), info.Mode())
