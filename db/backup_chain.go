@@ -49,11 +49,27 @@ func (c *backupChain) Next(ctx context.Context, full bool, save func(write func(
 	if !full {
 		s.known = c.tables
 	}
-	err := save(s.write)
+	err := s.saveWith(save)
 	if err == nil {
 		c.marks, c.tables = marks, s.tables
 	}
 	return err
+}
+
+// fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
+type fullBackups struct{ db *database }
+
+// FullBackups returns a chain whose backups are all full.
+func (internals) FullBackups(d *DB) dbhook.BackupChain { return fullBackups{databaseOf(d)} }
+
+// Next takes the snapshot before it calls save, so that a backup has nothing that is later than its name.
+func (f fullBackups) Next(ctx context.Context, _ bool, save func(write func(io.Writer) error) error) error {
+	s, err := f.db.openBackup(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	return s.saveWith(save)
 }
 
 // findChanges sets s.changed.

@@ -143,19 +143,37 @@ type slowWriter struct {
 }
 
 func (p slowWriter) Write(b []byte) (int, error) {
-	var keeper sync.WaitGroup // has the snapshot to itself until Write returns
-	written := make(chan struct{})
-	defer keeper.Wait()
-	defer close(written)
+	defer p.s.keepOpenMeanwhile()()
+	return p.w.Write(b)
+}
+
+// keepOpenMeanwhile keeps the snapshot open in the background. Nothing else may use it until stop has been called,
+// which may happen more than once.
+func (s *backupSnapshot) keepOpenMeanwhile() (stop func()) {
+	var keeper sync.WaitGroup
+	stopped := make(chan struct{})
 	keeper.Go(func() {
 		for {
 			select {
-			case <-written:
+			case <-stopped:
 				return
 			case <-time.After(touchEvery):
-				_ = p.s.keepOpen() // the next read fails too
+				_ = s.keepOpen() // the next read fails too
 			}
 		}
 	})
-	return p.w.Write(b)
+	return sync.OnceFunc(func() {
+		close(stopped)
+		keeper.Wait()
+	})
+}
+
+// saveWith passes write to save, which may take long to call it, as when a bucket is slow to accept an upload.
+func (s *backupSnapshot) saveWith(save func(write func(io.Writer) error) error) error {
+	stop := s.keepOpenMeanwhile()
+	defer stop()
+	return save(func(w io.Writer) error {
+		stop()
+		return s.write(w)
+	})
 }

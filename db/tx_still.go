@@ -71,7 +71,7 @@ const maxConcurrentReads = 32
 // first error.
 func (tx *Tx) concurrently(n int, read func(ctx context.Context, i int) error) error {
 	slots := make(chan struct{}, maxConcurrentReads)
-	return new(world).Each(tx.ctx, n, func(ctx context.Context, i int) error {
+	return eachConcurrently(tx.ctx, n, func(ctx context.Context, i int) error {
 		slots <- struct{}{}
 		defer func() { <-slots }()
 		return read(ctx, i)

@@ -39,6 +39,11 @@ func (w *world) Dies(step string) bool { return w.crash != nil && w.crash(step) 
 
 // Each implements twophase.World, by a goroutine for each.
 func (w *world) Each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	return eachConcurrently(ctx, n, do)
+}
+
+// eachConcurrently calls do for each number below n. It cancels the others after the first error, and returns that.
+func eachConcurrently(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ends := make(chan error, n)

@@ -5,6 +5,7 @@ package simulator
 import (
 	"context"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -39,6 +40,7 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"one-way":       (*world).dropOneWay,
 	"reset":         (*world).resetConnections,
 	"slow-network":  (*world).slowNetwork,
+	"distant-nodes": (*world).backUpFromAfar,
 	diskFault:       (*world).slowDisk,
 	"short-of-cpu":  (*world).raisePressure,
 	fullDiskFault:   (*world).fillDisk,
@@ -209,6 +211,29 @@ func (w *world) slowNetwork(m *machine, a *Action) {
 	for _, other := range others {
 		w.cluster.Sim.Delay(name, other, simnet.DefaultLink.Min, simnet.DefaultLink.Max)
 	}
+}
+
+// backUpFromAfar gives all nodes a round trip of up to 200 ms, and takes a backup. That must succeed unless something
+// else happens meanwhile.
+func (w *world) backUpFromAfar(m *machine, a *Action) {
+	members := w.members()
+	delay := func(least, most time.Duration) {
+		for _, from := range members {
+			for _, to := range w.others(from) {
+				w.cluster.Sim.Delay(nodeName(from.number), to, least, most)
+			}
+		}
+	}
+	oneWay := (Duration(40+a.N%61) * millisecond).std()
+	delay(oneWay, oneWay)
+	defer delay(simnet.DefaultLink.Min, simnet.DefaultLink.Max)
+	began := now()
+	err := w.operate(m.number, func(o operator) error { return o.backUp(io.Discard) })
+	w.locked(func() {
+		if err != nil && w.onlyFaultSince(began) && !touches(w.operations, began, now()) {
+			w.fail(failedWithoutFault, []string{a.Do}, "a backup at %v with a round trip of %v: %v", began, 2*oneWay, err)
+		}
+	})
 }
 
 func (w *world) slowDisk(m *machine, a *Action) {

@@ -45,8 +45,27 @@ func TestBackupsFinishOnSlowNetwork(t *testing.T) {
 	}
 }
 
-func backUpUnderLoad(t *testing.T, c *servicetest.Cluster, nodes int) {
-	c.Pass(time.Minute) // a backup waits while a cluster that has grown splits its groups
+// TestBackupOutlastsSplits begins while a new cluster is still splitting its groups.
+func TestBackupOutlastsSplits(t *testing.T) {
+	needs.Time(t)
+	const nodes = 9
+	servicetest.RunService(t, nodes, func(c *servicetest.Cluster) {
+		slowDown(c, nodes)
+		for range 6 {
+			var backup sync.WaitGroup
+			backup.Go(func() {
+				if err := c.Service(0).DB.Backup(c.On(0), io.Discard); err != nil {
+					t.Error(err)
+				}
+			})
+			medianWrite(c, nodes, 10*time.Second)
+			backup.Wait()
+		}
+	}, counters)
+}
+
+// slowDown gives all nodes a round trip of 200 ms.
+func slowDown(c *servicetest.Cluster, nodes int) {
 	const oneWay = 100 * time.Millisecond
 	for a := range nodes {
 		for b := range nodes {
@@ -55,6 +74,11 @@ func backUpUnderLoad(t *testing.T, c *servicetest.Cluster, nodes int) {
 			}
 		}
 	}
+}
+
+func backUpUnderLoad(t *testing.T, c *servicetest.Cluster, nodes int) {
+	c.Pass(time.Minute) // splits would count toward the time of the backup
+	slowDown(c, nodes)
 	medianWrite(c, nodes, 10*time.Second) // starts the entities
 	before, _ := medianWrite(c, nodes, 5*time.Second)
 

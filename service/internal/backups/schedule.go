@@ -74,13 +74,6 @@ type backupSchedule struct {
 	pruner pruner
 }
 
-// fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
-type fullBackups func(context.Context, io.Writer) error
-
-func (f fullBackups) Next(ctx context.Context, _ bool, save func(func(io.Writer) error) error) error {
-	return save(func(w io.Writer) error { return f(ctx, w) })
-}
-
 // Config has the flags of a service for backups.
 type Config struct {
 	Service    string
@@ -105,7 +98,7 @@ func Run(ctx context.Context, c Config, members *cluster.Cluster, d *db.DB, m *s
 		increments: c.Increments,
 		keep:       c.Keep,
 		compress:   backupset.Scheme(c.Location) != "",
-		chain:      fullBackups(d.Backup),
+		chain:      dbHooks.FullBackups(d),
 		cluster:    serviceCluster{members, d},
 		found:      func(t time.Time) { stats.NewestBackup.Store(&t) },
 		log:        logqueue.Of(node).With("dir", c.Location),

@@ -61,3 +61,10 @@ func TestBackupSchedule(t *testing.T) {
 		check(30*time.Minute, start(), 6, 0) // another node, or a restart, finds that none is due
 	})
 }
+
+// fullBackups is a dbhook.BackupChain whose backups one function writes.
+type fullBackups func(context.Context, io.Writer) error
+
+func (f fullBackups) Next(ctx context.Context, _ bool, save func(func(io.Writer) error) error) error {
+	return save(func(w io.Writer) error { return f(ctx, w) })
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/twophase"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+// starvedWorld is that of a node that stalls whenever it asks several groups. Its clock does not advance, so that
+// it does not raise the timeout of its holds.
+type starvedWorld struct{ twophase.World }
+
+func (starvedWorld) Now() time.Time { return time.Time{} }
+
+func (w starvedWorld) Each(ctx context.Context, n int, do func(context.Context, int) error) error {
+	if n > 1 {
+		pause(ctx, twophase.Expiry)
+	}
+	return w.World.Each(ctx, n, do)
+}
+
+func TestBackupGivesUpAfterLostHolds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainTest(t)
+		writer := c.dbs[c.names[1]]
+		table := countsTable(t, writer, "counts")
+		d := databaseOf(c.d)
+		d.coordinator.Store(&twophase.Coordinator{World: starvedWorld{d.world}, Session: sessionOf(d.log().ID(), newID()),
+			Expiry: twophase.Expiry})
+		done := make(chan error, 1)
+		go func() { done <- c.d.Backup(t.Context(), io.Discard) }()
+		for len(done) == 0 {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			c.check(writer.Update(ctx, func(tx *Tx) error { return table.Put(tx, "a", 1) }))
+			cancel()
+			pause(t.Context(), 200*time.Millisecond)
+		}
+		if err := <-done; !errors.Is(err, errHoldsLost) {
+			t.Errorf("got %v, want %v", err, errHoldsLost)
+		}
+	})
+}
+
+// setSplitting pretends that groups are being split. It works in a database whose own splits are not running.
+func setSplitting(t *testing.T, d *DB, target uint8) {
+	t.Helper()
+	err := d.Update(t.Context(), func(tx *Tx) error { return layoutTable.Put(tx, layoutKey, layoutRow{Target: target}) })
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// newStalledSplit returns a cluster that believes that it is splitting its groups.
+func newStalledSplit(t *testing.T) *chainTest {
+	c := newChainTest(t)
+	for _, d := range c.dbs {
+		databaseOf(d).member.once(splitWork, func(context.Context) { <-t.Context().Done() })
+	}
+	setSplitting(t, c.d, 1)
+	return c
+}
+
+func TestBackupGivesUpOnStalledSplit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newStalledSplit(t)
+		if err := c.d.Backup(t.Context(), io.Discard); !errors.Is(err, errSplitsStall) {
+			t.Errorf("got %v, want %v", err, errSplitsStall)
+		}
+	})
+}
+
+func TestRemoteBackupWaitsForItsSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newStalledSplit(t)
+		time.AfterFunc(2*transferIdle, func() { setSplitting(t, c.d, 0) })
+		ctx := c.sim.Node(c.names[1]).Context(t.Context())
+		var backup bytes.Buffer
+		c.check(At(sims(c.names)[0]).Backup(ctx, &backup))
+		if backup.Len() == 0 {
+			t.Error("the backup is empty")
+		}
+	})
+}
+
+func TestFullBackupIsOlderThanItsUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainTest(t)
+		table := countsTable(t, c.d, "counts", Partitioned())
+		if len(databaseOf(c.d).layout.get().Groups(txn.Disk)) < 2 {
+			t.Fatal("the test needs views on other nodes")
+		}
+		var backup bytes.Buffer
+		c.check(internals{}.FullBackups(c.d).Next(t.Context(), true, func(write func(io.Writer) error) error {
+			mustAdd(t, c.d, table, "latecomer")
+			pause(t.Context(), 3*viewIdle) // the bucket is slow
+			return write(&backup)
+		}))
+		if bytes.Contains(backup.Bytes(), []byte("latecomer")) {
+			t.Error("the backup has a write that is later than its name")
+		}
+	})
+}
