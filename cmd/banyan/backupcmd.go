@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/backup"
 	"github.com/banyan-go/banyan/internal/backupfile"
 	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 func backupCommand() *cobra.Command {
@@ -56,14 +57,22 @@ func backupListCommand() *cobra.Command {
 	var s backupSource
 	var f format
 	c := &cobra.Command{
-		Use: "ls SOURCE", Aliases: []string{"list"}, Short: "List the restore points in a directory or at a URL",
-		Args: cobra.ExactArgs(1),
+		Use: "ls [SOURCE]", Aliases: []string{"list"}, Short: "List the restore points in a directory or at a URL",
+		Args: cobra.MaximumNArgs(1),
 		Long: `Ls lists scheduled backups, oldest first. An incremental backup is broken if one that it depends on is missing.
 PARENT is the database that DATABASE was restored or copied from. SUCCESSOR is set by "banyan backup retire".
-Ls reads only names; "banyan backup kinds" verifies the content of a restore point.`,
+Ls reads only names; "banyan backup kinds" verifies the content of a restore point.
+
+SOURCE defaults to BANYAN_BACKUP_DIR, so you can omit it in a container of the service.`,
 		Example: "  banyan backup ls s3://backups/shop",
 		RunE: func(c *cobra.Command, args []string) error {
-			source, err := s.at(c, args[0])
+			location := setting.Getenv("BANYAN_BACKUP_DIR")
+			if len(args) == 1 {
+				location = args[0]
+			} else if location == "" {
+				return usage("backup ls needs the directory or URL of the backups, as SOURCE or in BANYAN_BACKUP_DIR")
+			}
+			source, err := s.at(c, location)
 			err = errors.Join(err, f.check())
 			if err != nil {
 				return err

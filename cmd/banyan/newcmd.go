@@ -40,7 +40,7 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 			"  banyan new shop --postgres --source ~/src/banyan",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p := scaffold.Project{Name: args[0], Go: "1.26", Postgres: postgres}
+			p := scaffold.Project{Name: args[0], Go: "1.26", Postgres: postgres, S3: true}
 			build, _ := debug.ReadBuildInfo() // nil if there is none
 			if err := chooseLibrary(&p, source, fetchedVersion(build)); err != nil {
 				return err
@@ -68,6 +68,10 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 			} else {
 				fmt.Fprintf(cmd.OutOrStdout(), "\ngo.mod requires Banyan %s\n", p.Version)
 			}
+			if !p.S3 {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the service cannot back up to a bucket, because contrib/s3 can be "+
+					"fetched only for a release: install a tagged version, or give a clone with --source DIR")
+			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Next: cd %s && go mod tidy && go test ./... && %s\n", args[0], run)
 			return nil
 		},
@@ -77,7 +81,8 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 	return strict(c)
 }
 
-// chooseLibrary sets either p.Version or p.Source, given the flag --source and the result of fetchedVersion.
+// chooseLibrary sets either p.Version or p.Source, given the flag --source and the result of fetchedVersion. It clears
+// p.S3 if that version has no contrib modules.
 func chooseLibrary(p *scaffold.Project, source, fetched string) error {
 	origin := "--source"
 	if source == "" {
@@ -89,6 +94,7 @@ func chooseLibrary(p *scaffold.Project, source, fetched string) error {
 				"install a tagged version, or give a clone with --source DIR", p.Name, fetched)
 		}
 		p.Version = fetched
+		p.S3 = !pseudoVersion.MatchString(fetched) // like contrib/postgres
 		return nil
 	}
 	if source == "" {

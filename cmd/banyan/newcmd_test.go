@@ -69,7 +69,7 @@ func TestNew(t *testing.T) {
 	}
 	needs.Time(t)
 	harness.Run(t, harness.Cmd("go", "-C", "store", "vet", "-mod=mod", "./..."))
-	for _, args := range [][]string{{"mod", "tidy"}, {"vet", "./..."}, {"test", "./..."}} {
+	for _, args := range [][]string{{"mod", "tidy"}, {"vet", "./...", "tool"}, {"test", "./..."}} {
 		harness.Run(t, harness.Command{Args: append([]string{"go"}, args...), Dir: "shop"})
 	}
 }

@@ -26,6 +26,7 @@ type Project struct {
 
 	Version  string // of Banyan and its contrib modules; needed unless Source is set
 	Postgres bool   // the service stores everything in PostgreSQL
+	S3       bool   // the service can back up to a bucket
 }
 
 var validName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,37}[a-z0-9])?$`)
