@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, go, arm64, otp, postgres, bugs, simulator, soaks]
+        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, go, arm64, otp, postgres, kubernetes, bugs, simulator, soaks]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -25,7 +25,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build released commits
           persist-credentials: false
-      - if: matrix.part == 'contrib' || matrix.part == 'otp' || matrix.part == 'postgres'
+      - if: matrix.part == 'contrib' || matrix.part == 'otp' || matrix.part == 'postgres' || matrix.part == 'kubernetes'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

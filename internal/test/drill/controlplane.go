@@ -31,8 +31,14 @@ type apiServer struct {
 	token  string
 }
 
-// startControlPlane creates the network, and starts etcd, the API server and the controllers that a StatefulSet needs.
-// They exit with the drill's PID namespace.
+// startServer starts a command line in the work directory. It exits with the drill's PID namespace.
+func startServer(work, line string) {
+	args := strings.Fields(line)
+	must(harness.Command{Args: args, Dir: work, LogFile: filepath.Join(work, "logs", args[0])}.Start())
+}
+
+// startControlPlane creates the network, and starts etcd, the API server, the scheduler and the controllers that a
+// StatefulSet needs.
 func startControlPlane(work string) *apiServer {
 	shell(work, `mkdir -p /run/netns etcd logs exec; mount -t tmpfs none /run/netns; mount -t tmpfs none etcd
 		ip link set lo up; ip link add br0 address 02:00:00:00:00:01 type bridge; ip addr add `+gateway+`/16 dev br0; ip link set br0 up`)
@@ -41,12 +47,8 @@ func startControlPlane(work string) *apiServer {
 	key := x509.MarshalPKCS1PrivateKey(must(rsa.GenerateKey(rand.Reader, 2048)))
 	write("accounts.key", pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: key}))
 	write("tokens.csv", []byte(api.token+",admin,admin,system:masters\n"))
-	start := func(line string) {
-		args := strings.Fields(line)
-		must(harness.Command{Args: args, Dir: work, LogFile: filepath.Join(work, "logs", args[0])}.Start())
-	}
-	start("etcd --data-dir etcd/data")
-	start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address ` + gateway + `
+	startServer(work, "etcd --data-dir etcd/data")
+	startServer(work, `kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address `+gateway+`
 		--watch-cache=false --token-auth-file tokens.csv --authorization-mode RBAC --service-cluster-ip-range 10.96.0.0/16
 		--service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key
 		--service-account-signing-key-file accounts.key`)
@@ -64,8 +66,10 @@ func startControlPlane(work string) *apiServer {
 		kubectl config set-credentials admin --token `+api.token+`
 		kubectl config set-context drill --cluster drill --user admin; kubectl config use-context drill
 		kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`)
-	start(`kube-controller-manager --kubeconfig kubeconfig --leader-elect=false --secure-port 0 --use-service-account-credentials
-		--controllers statefulset,disruption,garbagecollector,serviceaccount,pvc-protection`)
+	const options = " --kubeconfig kubeconfig --leader-elect=false --secure-port 0 "
+	startServer(work, "kube-scheduler"+options)
+	startServer(work, "kube-controller-manager"+options+"--use-service-account-credentials --controllers "+
+		"statefulset,disruption,garbagecollector,serviceaccount,pvc-protection,persistentvolume-binder,nodelifecycle")
 	await("the controllers", func() error {
 		_, err := api.do("GET", namespace+"serviceaccounts/default", "")
 		return err
@@ -108,7 +112,12 @@ type (
 		Name, UID, DeletionTimestamp string
 		Annotations                  map[string]string
 	}
-	podObject struct {
+	claimObject struct {
+		Metadata metadata
+		Spec     struct{ VolumeName string }
+	}
+	secretObject struct{ Data map[string][]byte }
+	podObject    struct {
 		Metadata metadata
 		Spec     struct {
 			NodeName, Subdomain           string
@@ -118,7 +127,9 @@ type (
 		}
 	}
 	container struct {
-		Env []struct {
+		Image   string
+		EnvFrom []struct{ SecretRef struct{ Name string } }
+		Env     []struct {
 			Name, Value string
 			ValueFrom   struct{ FieldRef struct{ FieldPath string } }
 		}

@@ -3,11 +3,8 @@
 package main
 
 import (
-	"fmt"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -41,6 +38,11 @@ func startKubelet(work string, api *apiServer, firewall string) *kubelet {
 	go func() { check(dns.ListenAndServe(gateway+":53", "udp", dns.HandlerFunc(k.answer))) }()
 	go func() {
 		for range time.Tick(300 * time.Millisecond) {
+			for _, claim := range must(get[struct{ Items []claimObject }](api, "persistentvolumeclaims")).Items {
+				if claim.Spec.VolumeName == "" {
+					provision(api, claim.Metadata)
+				}
+			}
 			for _, object := range must(get[struct{ Items []podObject }](api, "pods")).Items {
 				k.sync(object)
 			}
@@ -60,16 +62,10 @@ func (k *kubelet) sync(object podObject) {
 		}
 		return
 	}
-	claim, err := get[struct{ Metadata metadata }](k.api, "persistentvolumeclaims/data-"+meta.Name)
-	if err != nil || claim.Metadata.DeletionTimestamp != "" {
-		return // the pod stays pending
+	if object.Spec.NodeName == "" {
+		return // it has not been scheduled yet
 	}
-	object.Spec.NodeName = k.schedule()
-	binding := fmt.Sprintf(`{"metadata":{"name":%q,"uid":%q},"target":{"name":%q}}`,
-		meta.Name, meta.UID, object.Spec.NodeName)
-	if _, err := k.api.do("POST", namespace+"pods/"+meta.Name+"/binding", binding); err != nil {
-		return // it was deleted meanwhile
-	}
+	claim := must(get[claimObject](k.api, "persistentvolumeclaims/data-"+meta.Name))
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p = newPod(k, object, len(k.seen)+10, filepath.Join(k.work, "volumes", claim.Metadata.UID))
@@ -80,14 +76,6 @@ func (k *kubelet) sync(object podObject) {
 		defer k.mu.Unlock()
 		k.records[p.fqdn()+"."] = net.ParseIP(p.ip)
 	})
-}
-
-// schedule returns a machine with the fewest pods, as the manifest's topology spread demands. Ties are broken at
-// random, so a rollout moves pods between machines.
-func (k *kubelet) schedule() string {
-	machines := []string{"worker-a", "worker-b", "worker-c"}
-	rand.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
-	return slices.MinFunc(machines, func(a, b string) int { return len(k.podsOn(a)) - len(k.podsOn(b)) })
 }
 
 // podsOn returns the pods of a machine that are not being deleted.
@@ -118,6 +106,13 @@ func (k *kubelet) answer(w dns.ResponseWriter, query *dns.Msg) {
 		reply.Answer = []dns.RR{&dns.A{Hdr: dns.RR_Header{Name: q.Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: ip}}
 	}
 	_ = w.WriteMsg(reply) // the pod may be gone
+}
+
+// forgetRecords drops all DNS records, as happens when the headless Service is deleted.
+func (k *kubelet) forgetRecords() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	clear(k.records)
 }
 
 func (k *kubelet) pod(name string) *pod {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,7 +66,7 @@ func (p *pod) hold(on bool) {
 // createSandbox makes the network and the files of the pod, and returns a program that runs its arguments in them.
 func (p *pod) createSandbox() string {
 	k, name, user := p.kubelet, p.Metadata.Name, p.Spec.SecurityContext
-	secret := must(get[struct{ Data map[string][]byte }](k.api, "secrets/shop"))
+	secret := must(get[secretObject](k.api, "secrets/shop"))
 	root := filepath.Join(k.work, "pods", p.netns)
 	for file, text := range map[string]string{
 		"secret/cookie":   string(secret.Data["cookie"]),
@@ -79,32 +80,50 @@ func (p *pod) createSandbox() string {
 		ip netns add $ns; ip link add $ns type veth peer name eth0 netns $ns; ip link set $ns master br0 up
 		ip -n $ns addr add $ip/16 dev eth0; ip -n $ns link set eth0 up; ip -n $ns link set lo up
 		ip netns exec $ns nft %q
-		mkdir -p data tmp proc usr/local/bin; ln ../../image/* usr/local/bin; chmod 1777 tmp; mount -t proc none proc
+		mkdir -p data tmp proc dev usr/local/bin; ln ../../image/* usr/local/bin; chmod 1777 tmp; mount -t proc none proc
+		touch dev/null; mount --bind /dev/null dev/null
 		chgrp $group secret/cookie; chmod 440 secret/cookie
 		[ -d "$volume" ] || { mkdir -p "$volume"; mount -t tmpfs -o size=400m,gid=$group,mode=2770 none "$volume"; }
 		mount --bind "$volume" data`, p.netns, p.ip, p.volume, user.FSGroup, k.firewall))
 
-	env := append(imageEnv(k.work), "PATH=/usr/local/bin")
-	fields := map[string]string{"metadata.name": name, "spec.nodeName": p.Spec.NodeName, "status.podIP": p.ip}
-	var expansions []string
-	for _, v := range p.Spec.Containers[0].Env {
-		value := strings.NewReplacer(expansions...).Replace(v.Value) + fields[v.ValueFrom.FieldRef.FieldPath]
-		env, expansions = append(env, v.Name+"="+value), append(expansions, "$("+v.Name+")", value)
-	}
 	enter := filepath.Join(k.work, "exec", name)
 	script := fmt.Sprintf("#!/bin/sh\nexec env -i '%s' %s --net=/run/netns/%s --root='%s' --wd='%[4]s' -S %d -G %d \"$@\"\n",
-		strings.Join(env, "' '"), must(exec.LookPath("nsenter")), p.netns, root, user.RunAsUser, user.RunAsGroup)
+		strings.Join(p.environment(), "' '"), must(exec.LookPath("nsenter")), p.netns, root, user.RunAsUser, user.RunAsGroup)
 	syscall.ForkLock.RLock() // a child that inherits the open file would make it "text file busy"
 	defer syscall.ForkLock.RUnlock()
 	check(os.WriteFile(enter, []byte(script), 0o700))
 	return enter
 }
 
+// environment returns the variables of the container. As in Kubernetes, a value can refer to an earlier one as $(NAME).
+func (p *pod) environment() []string {
+	env := append(imageEnv(p.kubelet.work), "PATH=/usr/local/bin", "KUBERNETES_SERVICE_HOST=10.96.0.1")
+	var expansions []string
+	set := func(name, value string) {
+		env = append(env, name+"="+value)
+		expansions = append(expansions, "$("+name+")", value)
+	}
+	for _, source := range p.Spec.Containers[0].EnvFrom {
+		secret, _ := get[secretObject](p.kubelet.api, "secrets/"+source.SecretRef.Name) // it is optional
+		for name, value := range secret.Data {
+			set(name, string(value))
+		}
+	}
+	fields := map[string]string{"metadata.name": p.Metadata.Name, "spec.nodeName": p.Spec.NodeName, "status.podIP": p.ip}
+	for _, v := range p.Spec.Containers[0].Env {
+		set(v.Name, strings.NewReplacer(expansions...).Replace(v.Value)+fields[v.ValueFrom.FieldRef.FieldPath])
+	}
+	return env
+}
+
+// images are the names under which the one image can be pulled. A pod with any other stays pending.
+var images = []string{"shop:latest", "shop:v2"}
+
 // run restarts the container until the pod is deleted.
 func (p *pod) run() {
 	enter, k := p.createSandbox(), p.kubelet
 	for deleted := false; !deleted; {
-		if !p.held.Load() {
+		if !p.held.Load() && slices.Contains(images, p.Spec.Containers[0].Image) {
 			p.runContainer(enter)
 		}
 		select {
@@ -179,6 +198,6 @@ func (p *pod) report(ready bool) {
 	p.ready.Store(ready)
 	status := map[bool]string{true: "True", false: "False"}[ready]
 	patch := fmt.Sprintf(`{"status":{"phase":"Running","podIP":%q,"conditions":[{"type":"Ready","status":%q,"lastTransitionTime":%q}]}}`,
-		p.ip, status, time.Now().UTC().Format(time.RFC3339))
+		p.ip, status, timestamp())
 	must(p.kubelet.api.do("PATCH", namespace+"pods/"+p.Metadata.Name+"/status", patch))
 }

@@ -3,125 +3,61 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"log"
-	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/test/soak"
 	"github.com/banyan-go/banyan/internal/test/soak/workload"
 )
 
-// manual is the text of docs/operations.md.
-type manual string
+// correctWrongImage starts the cluster with an image that cannot be pulled, and follows the advice in the log of the
+// one pod that the correction replaces.
+func (o *operator) correctWrongImage() {
+	first, _, _ := strings.Cut(o.manual.commands("Start a cluster"), "kubectl rollout status")
+	o.run(`sed -i s/shop:latest/shop:mistyped/ deploy/kubernetes.yaml
+		` + first + `
+		kubectl wait pod/shop-2 --for=create
+		sed -i s/shop:mistyped/shop:latest/ deploy/kubernetes.yaml
+		kubectl apply -f deploy/kubernetes.yaml`)
+	const remedy = "kubectl delete pod -l app=shop"
+	o.awaitLog("shop-2", remedy)
+	o.run(remedy)
+	o.awaitReady(3)
+}
 
-// commands returns the first block of commands under a heading.
-func (m manual) commands(heading string) string {
-	_, section, _ := strings.Cut(string(m), "\n### "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n##")
-	_, block, ok := strings.Cut(section, "```sh\n")
-	if !ok {
-		log.Fatalf("the manual has no commands under %q", heading)
+// deleteService removes everything but the rollout policy, so that the next start is a first one.
+func (o *operator) deleteService() {
+	o.load.Stop()
+	o.run(`kubectl delete -f deploy/kubernetes.yaml
+		kubectl delete persistentvolumeclaim -l app=shop
+		kubectl delete secret shop
+		mkdir ../logs/first; mv ../logs/shop-* ../logs/first`)
+	o.kubelet.forgetRecords()
+	o.carts.RollBack(new(workload.Carts))
+}
+
+// drain drains a machine of a cluster with five pods, and checks that no machine has a majority of them afterwards.
+func (o *operator) drain(machine string) {
+	o.run("MACHINE=" + machine + "\n" + o.manual.commands("Drain a machine"))
+	o.awaitReady(5)
+	for _, name := range workers {
+		check(unless(len(o.kubelet.podsOn(name)) <= 2, name+" has a majority of the pods"))
 	}
-	block, _, _ = strings.Cut(block, "```")
-	return block
 }
 
-// firewall returns nftables rules that open the ports in the manual's table.
-func (m manual) firewall() string {
-	rules := "iif lo accept; ct state established,related accept;"
-	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| (TCP|TCP, UDP) \|`).FindAllStringSubmatch(string(m), -1) {
-		for protocol := range strings.SplitSeq(strings.ToLower(row[2]), ", ") {
-			rules += fmt.Sprintf(" %s dport %s accept;", protocol, row[1])
-		}
-	}
-	return "table inet pod { chain input { type filter hook input priority 0; policy drop; " + rules + " }; }"
-}
-
-// execShim stands in for the kubelet's part of "kubectl exec".
-const execShim = `kubectl() {
-  if [ "$1" != exec ]; then timeout 300 kubectl "$@"; return; fi
-  shift; if [ "$1" = -i ]; then shift; else local closed=1; fi
-  local pod=$1; shift 2
-  if [ "${closed-}" ]; then "../exec/$pod" "$@" </dev/null; else "../exec/$pod" "$@"; fi
-}
-`
-
-type operator struct {
-	work    string
-	manual  manual
-	kubelet *kubelet
-	carts   workload.Carts
-	load    *soak.Load
-	reader  *soak.Client
-}
-
-// startLoad adds items to carts through the ready pods, and never retries.
-func (o *operator) startLoad() {
-	// On a reused connection, net/http would resend a request that has an idempotency key.
-	direct := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	writer := &soak.Client{HTTP: direct, URLs: o.kubelet.endpoints}
-	o.reader = &soak.Client{HTTP: direct, URLs: o.kubelet.endpoints, RetryFor: 3 * time.Minute}
-	o.load = soak.Start(context.Background(), workload.CartsPace, func(int) error {
-		if o.carts.Len() == 0 && len(writer.URLs()) == 0 {
-			return nil // the cluster has not started yet
-		}
-		return o.carts.Operate(context.Background(), writer)
-	})
-}
-
-// awaitWrites waits until n more writes have been acknowledged.
-func (o *operator) awaitWrites(n int) {
-	goal := o.carts.Len() + n
-	await("writes", func() error { return unless(o.carts.Len() >= goal, "too few were acknowledged") })
-}
-
-func (o *operator) run(script string) string {
-	return shell(filepath.Join(o.work, "shop"), execShim+script)
-}
-
-func (o *operator) follow(heading string) { o.run(o.manual.commands(heading)) }
-
-// step runs do under load. It then checks that every acknowledged write is there, and that a planned step has failed
-// no request.
-func (o *operator) step(name string, planned bool, do func()) {
-	began := o.load.Elapsed()
-	do()
-	took := (o.load.Elapsed() - began).Round(time.Second)
-	<-time.After(2 * time.Second)
-	o.awaitWrites(1) // so that requests that hang are reported with their errors
-	r := o.load.Since(began)
-	log.Printf("%-26s %6v %v", name, took, r)
-	check(o.carts.Audit(context.Background(), o.reader))
-	if planned {
-		check(r.Err)
-	}
-	check(o.kubelet.failure())
-}
-
-func (o *operator) planned(heading string) { o.step(heading, true, func() { o.follow(heading) }) }
-
-func (o *operator) awaitReady(pods int) {
-	await("ready pods", func() error { return unless(len(o.kubelet.endpoints()) == pods, "another number is ready") })
-}
-
-func (o *operator) awaitMetric(pod, line string) {
-	await(line, func() error {
-		body := o.reader.Send(context.Background(), o.kubelet.pod(pod).metricsURL(), "GET", "").Body
-		return unless(strings.Contains(body, "\n"+line+"\n"), "no such line")
-	})
-}
-
-func (o *operator) awaitOutput(command, text string) {
-	await(text, func() error {
-		out := o.run(command + " || true")
-		return unless(strings.Contains(out, text), out)
-	})
+// damageFile truncates the manifests of a node's stores, and clears the alarm that remains after the repair.
+func (o *operator) damageFile() {
+	p := o.kubelet.pod("shop-2")
+	p.hold(true)
+	o.awaitReady(4)
+	shell(p.volume, "truncate --no-create --size 10 */*/MANIFEST-*")
+	p.hold(false)
+	o.awaitReady(5)
+	o.applyRemedy("replica damaged", "banyan db compact")
+	shell(p.volume, "! ls */damaged")
 }
 
 // loseMachine kills the two of four pods that share a machine, and checks that every group keeps a quorum.
@@ -149,10 +85,14 @@ func (o *operator) loseMachine() {
 func drill(work string) {
 	m := manual(must(os.ReadFile("docs/operations.md")))
 	api := startControlPlane(work)
+	startMachines(api)
 	k := startKubelet(work, api, m.firewall())
 	o := &operator{work: work, manual: m, kubelet: k}
 	o.startLoad()
 
+	o.step("Correct a wrong image", true, o.correctWrongImage)
+	o.deleteService()
+	o.startLoad()
 	o.planned("Start a cluster")
 	for _, name := range []string{"shop-0", "shop-1", "shop-2"} {
 		text := string(must(os.ReadFile(k.logFile(name))))
@@ -173,6 +113,9 @@ func drill(work string) {
 			test "$(kubectl get statefulset/shop -o jsonpath='{.spec.replicas}')" = 5`)
 	})
 	o.planned("Roll out a new version")
+	for _, machine := range workers {
+		o.step("Drain "+machine, true, func() { o.drain(machine) })
+	}
 	o.step("Recover from a crash", false, func() {
 		k.pod("shop-0").hold(true)
 		o.awaitReady(4)
@@ -193,15 +136,15 @@ func drill(work string) {
 		o.awaitReady(5)
 	})
 	o.planned("Replace a disk")
+	o.step("Repair a damaged file", false, o.damageFile)
 	o.planned("Shrink to three nodes")
 	o.awaitMetric("shop-0", "banyan_db_nodes_absent 0")
-	backedUp := o.carts.Snapshot()
-	o.planned("Back up")
 
-	o.load.Stop()
-	o.follow("Restore")
-	o.awaitReady(3)
-	check(backedUp.Audit(context.Background(), o.reader))
-	log.Printf("%-26s writes=%d", "Restore", backedUp.Len())
-	check(k.failure())
+	startBucket(work)
+	o.planned("Back up to a bucket")
+	o.restoreToTime()
+
+	backedUp := o.carts.Snapshot()
+	o.planned("Back up to a file")
+	o.restore("Restore from a file", m.commands("Restore from a file"), backedUp)
 }

@@ -20,7 +20,7 @@ type Carts struct {
 	sent atomic.Int64
 
 	mu      sync.Mutex
-	written []cartItem // only appended to
+	written []cartItem // no element is ever changed, because snapshots share them
 }
 
 type cartItem struct{ user, item string }
@@ -55,6 +55,13 @@ func (w *Carts) Snapshot() *Carts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return &Carts{written: slices.Clip(w.written)}
+}
+
+// RollBack forgets the items that were acknowledged after a snapshot, as a restore does.
+func (w *Carts) RollBack(snapshot *Carts) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.written = snapshot.written
 }
 
 // Len returns the number of acknowledged items.
