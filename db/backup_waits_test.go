@@ -6,13 +6,16 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // starvedWorld is that of a node that stalls whenever it asks several groups. Its clock does not advance, so that
@@ -106,6 +109,98 @@ func TestFullBackupIsOlderThanItsUpload(t *testing.T) {
 		}))
 		if bytes.Contains(backup.Bytes(), []byte("latecomer")) {
 			t.Error("the backup has a write that is later than its name")
+		}
+	})
+}
+
+// delayAll gives the nodes a round trip of 200 ms.
+func (c *chainTest) delayAll() {
+	for _, from := range c.names {
+		for _, to := range c.names {
+			if from != to {
+				c.sim.Delay(from, to, 100*time.Millisecond, 100*time.Millisecond)
+			}
+		}
+	}
+}
+
+func TestBusyGroupsSplitOnSlowNetwork(t *testing.T) {
+	needs.Time(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainTest(t)
+		var tables []*Table[string, int]
+		for _, name := range c.names {
+			tables = append(tables, countsTable(t, c.dbs[name], "counts", Partitioned()))
+		}
+		c.delayAll()
+		ctx, cancel := context.WithCancel(t.Context())
+		var writers sync.WaitGroup
+		for i := range 100 {
+			writers.Go(func() {
+				node := i % len(c.names)
+				for round := 0; ctx.Err() == nil; round++ {
+					_ = c.dbs[c.names[node]].Update(ctx, func(tx *Tx) (err error) { // it is only load
+						for key := range 4 {
+							err = errors.Join(err, tables[node].Put(tx, fmt.Sprint(i, round, key), 1))
+						}
+						return err
+					})
+				}
+			})
+		}
+		defer writers.Wait()
+		defer cancel()
+		pause(ctx, 3*time.Second)
+		for _, group := range txn.Uniform(0).Groups(txn.Disk)[:3] {
+			step, cancel := context.WithTimeout(ctx, 12*time.Second)
+			c.check(databaseOf(c.d).split(step, group, 1))
+			cancel()
+		}
+	})
+}
+
+func TestSessionsEndInFewRoundTrips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainTest(t)
+		c.delayAll()
+		ctx, cancel := context.WithTimeout(t.Context(), patience/2)
+		defer cancel()
+		c.check(databaseOf(c.d).endSessions(ctx, func(txn.Session) bool { return false }, true))
+	})
+}
+
+func TestDeadHoldTimesOutOnceForAllGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChainTest(t)
+		writer := c.dbs[c.names[1]]
+		table := countsTable(t, writer, "counts", Partitioned())
+		c.delayAll()
+		d := databaseOf(c.d)
+		groups, err := d.madeGroups(t.Context())
+		c.check(err)
+		held := make(chan struct{}, len(groups))
+		ctx, release := context.WithCancel(t.Context())
+		var coordinator sync.WaitGroup
+		defer coordinator.Wait()
+		defer release()
+		coordinator.Go(func() {
+			_, _ = d.txns().Moment(ctx, groups, func(ctx context.Context, _ uint64, _ bool) error { // it never finishes
+				held <- struct{}{}
+				<-ctx.Done()
+				return ctx.Err()
+			})
+		})
+		<-held
+		slow := 0
+		for key := range 12 {
+			began := time.Now()
+			mustAdd(t, writer, table, fmt.Sprint(key))
+			if time.Since(began) > 4*time.Second { // ending a hold that has timed out takes up to 3 s
+				slow++
+			}
+		}
+		if slow != 1 {
+			t.Errorf("%d writes have waited for the timeout of the hold, want 1", slow)
 		}
 	})
 }

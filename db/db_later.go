@@ -25,9 +25,13 @@ func (d *database) later(do func(context.Context) error) {
 		return
 	}
 	d.left.running.Go(func() {
+		timeout := patience
 		for attempt := 0; ; attempt++ {
-			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
 			err := do(ctx)
+			if ctx.Err() != nil { // on a slow network, the work may need more time
+				timeout = min(2*timeout, longStepTime)
+			}
 			cancel()
 			if err == nil || errors.Is(err, twophase.ErrCrash) || d.pause(context.Background(), attempt) != nil {
 				return

@@ -67,7 +67,8 @@
 // and one across groups uses two-phase commit. The function of such an Update or View may see rows from different
 // points in time. It never commits on such a read, and its error is returned only if the read was consistent, but it
 // must not loop or panic because of one. If the coordinator dies, other nodes resolve the transaction when they
-// encounter it, within a second.
+// encounter it, within a second. If it dies while it takes the snapshot of a backup on a slow network, that can take
+// several round trips longer.
 //
 // # Run several nodes
 //

@@ -29,6 +29,8 @@ const (
 	almost = 100
 	// stepTime is how long a step is waited for; it is worked out anew afterwards.
 	stepTime = 10 * time.Second
+	// longStepTime replaces it for work that takes many round trips. It exceeds the longest hold.
+	longStepTime = 2 * time.Minute
 )
 
 const (
@@ -162,7 +164,10 @@ func (m *member) place(r *roster, known map[uint64]*leadership, lost strays) map
 }
 
 // once runs f for a group in a goroutine, if none runs for it yet.
-func (m *member) once(group uint64, f func(ctx context.Context)) {
+func (m *member) once(group uint64, f func(ctx context.Context)) { m.onceWithin(group, stepTime, f) }
+
+// onceWithin is once with another timeout.
+func (m *member) onceWithin(group uint64, timeout time.Duration, f func(ctx context.Context)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.moving[group] {
@@ -170,7 +175,7 @@ func (m *member) once(group uint64, f func(ctx context.Context)) {
 	}
 	m.moving[group] = true // for ever, if the database is being closed
 	m.run(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, stepTime)
+		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		f(ctx)
 		m.mu.Lock()

@@ -64,7 +64,7 @@ func (b *cleanup) look(rows []nodeRow) {
 	if len(dead)+len(old) == 0 {
 		return
 	}
-	b.m.once(cleanupWork, func(ctx context.Context) {
+	b.m.onceWithin(cleanupWork, longStepTime, func(ctx context.Context) {
 		err := b.sessions(ctx, dead)
 		if err == nil && len(old) > 0 {
 			err = b.m.db.update(ctx, func(tx *Tx) error { return forgetNodes(tx, old) })

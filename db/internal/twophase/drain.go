@@ -20,19 +20,20 @@ func (c *Coordinator) drain(ctx context.Context, group uint64, except txn.Holder
 	if err != nil {
 		return err
 	}
-	for _, h := range open {
-		for attempt := 0; h.Session != except.Session || h.Seq != except.Seq; attempt++ {
+	// A busy group has many, and each takes several round trips.
+	return c.Each(ctx, len(open), func(ctx context.Context, i int) error {
+		h := open[i]
+		if h.Session == except.Session && h.Seq == except.Seq {
+			return nil
+		}
+		for attempt := 0; ; attempt++ {
 			verdict, err := c.push(ctx, h, group, h.Start)
-			if err != nil {
+			if err != nil || verdict != txn.Prepared {
 				return err
-			}
-			if verdict != txn.Prepared {
-				break
 			}
 			if err := c.Pause(ctx, attempt); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+	})
 }

@@ -5,6 +5,7 @@ package twophase
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +23,7 @@ type met struct {
 func (m *met) soFar(h txn.Holder, now time.Time) time.Duration {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	h.Record = 0 // a hold has another in each group, but only one timeout
 	since, ok := m.since[h]
 	if !ok {
 		if m.since == nil || len(m.since) >= 4096 { // whoever is forgotten has more time
@@ -33,9 +35,14 @@ func (m *met) soFar(h txn.Holder, now time.Time) time.Duration {
 	return now.Sub(since)
 }
 
-func (m *met) forget(h txn.Holder) {
+// forget drops a transaction that has ended in a group. It keeps a hold, which may remain in other groups.
+func (m *met) forget(h txn.Holder, group uint64) {
+	if h.Record == group {
+		return
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	h.Record = 0
 	delete(m.since, h)
 }
 
@@ -54,7 +61,7 @@ func (c *Coordinator) End(ctx context.Context, h txn.Holder, group uint64) (txn.
 	if err != nil {
 		return 0, err
 	}
-	c.met.forget(h)
+	c.met.forget(h, group)
 	return out.Verdict, c.resolved(ctx, h, group, out.Verdict)
 }
 
@@ -69,7 +76,7 @@ func (c *Coordinator) ask(ctx context.Context, h txn.Holder, group uint64) (txn.
 	case out.Verdict == txn.Prepared: // a hold, which has no record
 		return txn.Prepared, nil
 	}
-	c.met.forget(h)
+	c.met.forget(h, group)
 	return out.Verdict, c.resolved(ctx, h, group, out.Verdict)
 }
 
@@ -83,7 +90,7 @@ func (c *Coordinator) unrecorded(ctx context.Context, h txn.Holder, group uint64
 	case out.Known && out.Verdict == txn.Prepared:
 		return txn.Prepared, nil
 	}
-	c.met.forget(h)
+	c.met.forget(h, group)
 	return txn.Conflict, nil
 }
 
@@ -126,13 +133,12 @@ func (c *Coordinator) sessions(ctx context.Context, group uint64) (list []txn.Se
 // Forget ends the sessions that mine picks. First all of their transactions are resolved, in all groups: as long as a part of one is somewhere, its record must not be
 // forgotten. Then they are forgotten, in the groups that know them. Nobody may use them any more, unless they are sealed before: see Seal.
 func (c *Coordinator) Forget(ctx context.Context, groups []uint64, mine func(txn.Session) bool) error {
-	for _, g := range groups {
-		if err := c.EndAll(ctx, g, mine); err != nil {
-			return err
-		}
+	err := c.Each(ctx, len(groups), func(ctx context.Context, i int) error { return c.EndAll(ctx, groups[i], mine) })
+	if err != nil {
+		return err
 	}
-	for _, g := range groups {
-		old, err := c.sessions(ctx, g)
+	return c.Each(ctx, len(groups), func(ctx context.Context, i int) error {
+		old, err := c.sessions(ctx, groups[i])
 		if err != nil {
 			return err
 		}
@@ -140,36 +146,37 @@ func (c *Coordinator) Forget(ctx context.Context, groups []uint64, mine func(txn
 			if !mine(s) {
 				continue
 			}
-			if err := c.expire(ctx, g, s); err != nil {
+			if err := c.expire(ctx, groups[i], s); err != nil {
 				return err
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // Seal lets the sessions that mine picks, of those that any of the groups knows, begin nothing new in all of them. It returns which they are: those may be
 // forgotten, though a process still uses them. Without it, such a process might commit what Forget has looked for already.
 func (c *Coordinator) Seal(ctx context.Context, groups []uint64, mine func(txn.Session) bool) (map[txn.Session]bool, error) {
+	known := make([][]txn.Session, len(groups))
+	err := c.Each(ctx, len(groups), func(ctx context.Context, i int) (err error) {
+		known[i], err = c.sessions(ctx, groups[i])
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
 	sealed := map[txn.Session]bool{}
-	var list []txn.Session
-	for _, g := range groups {
-		all, err := c.sessions(ctx, g)
+	for _, s := range slices.Concat(known...) {
+		if !mine(s) || sealed[s] {
+			continue
+		}
+		sealed[s] = true
+		err := c.Each(ctx, len(groups), func(ctx context.Context, i int) error {
+			_, err := c.proposeIn(ctx, groups[i], &txn.Entry{Kind: txn.KindSeal, Session: s})
+			return err
+		})
 		if err != nil {
 			return nil, err
-		}
-		for _, s := range all {
-			if mine(s) && !sealed[s] {
-				sealed[s] = true
-				list = append(list, s)
-			}
-		}
-	}
-	for _, s := range list {
-		for _, g := range groups {
-			if _, err := c.proposeIn(ctx, g, &txn.Entry{Kind: txn.KindSeal, Session: s}); err != nil {
-				return nil, err
-			}
 		}
 	}
 	return sealed, nil

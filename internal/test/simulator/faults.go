@@ -26,6 +26,7 @@ const (
 	diskFault      = "slow-disk"
 	fullDiskFault  = "full-disk"
 	pauseFault     = "pause"
+	distantFault   = "distant-nodes"
 )
 
 // faults are the actions that nobody has planned. Each applies to a machine, and returns when it is over.
@@ -40,7 +41,7 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"one-way":       (*world).dropOneWay,
 	"reset":         (*world).resetConnections,
 	"slow-network":  (*world).slowNetwork,
-	"distant-nodes": (*world).backUpFromAfar,
+	distantFault:    (*world).backUpFromAfar,
 	diskFault:       (*world).slowDisk,
 	"short-of-cpu":  (*world).raisePressure,
 	fullDiskFault:   (*world).fillDisk,

@@ -99,6 +99,8 @@ func Generate(seed uint64) *Scenario {
 	if g.oneIn(2) {
 		s.Settings = append(s.Settings, Setting{On: journal, Option: gapsOption})
 	}
+	g.addDistantBackup()
+	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s
 }
 

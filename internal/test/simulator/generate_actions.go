@@ -25,7 +25,7 @@ func (g *generator) addActions() {
 	if !g.oneIn(3) {
 		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
 		choices = slices.DeleteFunc(append(slices.Sorted(maps.Keys(faults)), weighted...), func(name string) bool {
-			return g.scenario.lacks(name) || slices.Contains(engineActions, name)
+			return g.scenario.lacks(name) || slices.Contains(engineActions, name) || name == distantFault
 		})
 		g.addSome(plan, choices, 1+g.random.IntN(5))
 	}
@@ -143,4 +143,12 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 		a.N = g.random.IntN(100)
 	}
 	return true
+}
+
+// addDistantBackup adds a backup between distant nodes: in some seeds amid the other faults, and in others after them.
+func (g *generator) addDistantBackup() {
+	if g.oneIn(8) {
+		at := pick(g, g.between(0, g.span), g.span+2*recovery)
+		g.addAction(at, &Action{Do: distantFault, N: g.random.IntN(100)})
+	}
 }

@@ -138,16 +138,16 @@ func (s *Store) mark(b *pebble.Batch,`},
 	}
 	for _, h := range writers {`},
 	{"twophase/settle.go", `verdict == txn.Committed)`, `verdict == txn.Committed && !isPlanted("AbortCommitted"))`},
-	{"twophase/settle.go", `		if err := c.EndAll(ctx, g, mine); err != nil {
-`, `		if isPlanted("ForgetRecord") {
-			break
+	{"twophase/settle.go", `return c.EndAll(ctx, groups[i], mine) })`, `
+		if isPlanted("ForgetRecord") {
+			return nil
 		}
-		if err := c.EndAll(ctx, g, mine); err != nil {
-`},
-	{"twophase/settle.go", `			if _, err := c.proposeIn(`, `			if isPlanted("ForgetUnsealed") {
-				break
+		return c.EndAll(ctx, groups[i], mine)
+	})`},
+	{"twophase/settle.go", `			_, err := c.proposeIn(`, `			if isPlanted("ForgetUnsealed") {
+				return nil
 			}
-			if _, err := c.proposeIn(`},
+			_, err := c.proposeIn(`},
 	{"twophase/settle.go", `out.Verdict != txn.Committed {`, `out.Verdict != txn.Committed && !isPlanted("ForgetRecord") {`},
 	{"twophase/commit.go", `	out, err = c.decide(ctx, record, id)
 `, `	if isPlanted("AnswerBeforeRecord") {
