@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/protomsg"
 	"github.com/banyan-go/banyan/internal/readmostly"
 )
 
@@ -111,6 +112,11 @@ func (m *marshaler) writeJSON(ptr reflect.Value) (_ []byte, err error) {
 
 // opaque writes a value whose text and JSON do not round-trip.
 func (w *jsonWriter) opaque(p *plan, v reflect.Value) error {
+	if p.storedAsWire() {
+		data, err := protomsg.Marshal(v.Addr())
+		w.wrapped(jsonWire, data)
+		return err
+	}
 	var e encoder
 	if err := e.value(p, v); err != nil {
 		return err
@@ -147,6 +153,18 @@ func (r *jsonReader) marshaled(p *plan, form *jsonForm, v reflect.Value) (done b
 		return true, fmt.Errorf("found %s, expected a valid %v: %.300v", excerpt(string(data)), p.typ, err)
 	}
 	return true, nil
+}
+
+// wire reads the form jsonWire.
+func (r *jsonReader) wire(v reflect.Value) error {
+	data, err := r.wrappedString(jsonWire)
+	if err == nil {
+		data, err = fromBase64(data)
+	}
+	if err != nil {
+		return err
+	}
+	return protomsg.Unmarshal(v.Addr(), []byte(data))
 }
 
 // stored reads the form jsonCBOR.

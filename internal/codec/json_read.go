@@ -76,6 +76,9 @@ func (r *jsonReader) value(p *plan, v reflect.Value) error {
 		if r.beginsWith(jsonCBOR) {
 			return r.stored(p, v)
 		}
+		if p.storedAsWire() && r.beginsWith(jsonWire) {
+			return r.wire(v)
+		}
 	case classComplex:
 		return r.complex(p, v)
 	case classString, classBytes:
@@ -379,6 +382,9 @@ func (p *plan) expected() string {
 		what = expectedTime
 	case classOpaque:
 		what = fmt.Sprintf(`null or {%q: ...}`, jsonCBOR)
+		if p.storedAsWire() {
+			what = fmt.Sprintf(`{%q: BASE64}`, jsonWire)
+		}
 	case classInterface:
 		what = fmt.Sprintf(`null or {%q: ..., %q: ...}`, jsonType, jsonValue)
 	default:

@@ -18,11 +18,12 @@ import (
 // A value that has no lossless natural form is an object whose first member has one of these names. Each name is
 // reserved only for the types that use it.
 const (
-	jsonBase64  = "$base64"  // a string that is not UTF-8, or bytes whose marshalers do not round-trip
-	jsonText    = "$text"    // a json.RawMessage that cannot be inlined
-	jsonCBOR    = "$cbor"    // the stored item of a time or an opaque type, in base64
-	jsonPointer = "$pointer" // a non-nil pointer to a value that could be taken for nil
-	jsonType    = "$type"    // the content of an interface, followed by jsonValue
+	jsonBase64  = "$base64"   // a string that is not UTF-8, or bytes whose marshalers do not round-trip
+	jsonText    = "$text"     // a json.RawMessage that cannot be inlined
+	jsonCBOR    = "$cbor"     // the stored item of a time or an opaque type, in base64
+	jsonWire    = "$protobuf" // the wire bytes of a protobuf message with the opaque API, in base64
+	jsonPointer = "$pointer"  // a non-nil pointer to a value that could be taken for nil
+	jsonType    = "$type"     // the content of an interface, followed by jsonValue
 	jsonValue   = "$value"
 )
 

@@ -128,7 +128,7 @@ func declares(t, method reflect.Type) bool {
 
 func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	n, isBig := v.Addr().Interface().(*big.Int)
-	if v.IsZero() || isBig && n.Sign() == 0 || p.storedAsWire() && isEmpty(p, v) { // many methods fail on a zero value
+	if v.IsZero() || isBig && n.Sign() == 0 || p.protobuf && isEmpty(p, v) { // many methods fail on a zero value
 		e.buf = append(e.buf, itemUndefined)
 		return nil
 	}

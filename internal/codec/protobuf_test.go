@@ -75,6 +75,9 @@ func TestProtobufReadsBackEqual(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if want := `"Opaque":{"$protobuf":"CASwAQU="},"Empty":{"$protobuf":""}`; !strings.Contains(string(text), want) {
+		t.Errorf("got %s, want it to have %s", text, want)
+	}
 	imported := new(protoState)
 	if err := tracker.typ.FromJSON(text, reflect.ValueOf(imported)); err != nil {
 		t.Fatal(err)
@@ -204,4 +207,17 @@ func TestProtobufSchemaAcrossAPIs(t *testing.T) {
 		t.Error(err)
 	}
 	equalProto(t, read[withOpen](t, stored(t, &withOpaque{opaqueMessage(7)})).M, &open.M0{I1: 7})
+}
+
+func TestProtobufOneofNeedsNoRegistration(t *testing.T) {
+	type state struct{ M *open.M5 }
+	want := &open.M5{GetGetGetFoo: &open.M5_GetGetFoo_{GetGetFoo_: 7}}
+	equalProto(t, read[state](t, stored(t, &state{want})).M, want)
+}
+
+func TestEmptyProtobufValueWithFilledCaches(t *testing.T) {
+	type state struct{ V *structpb.Value }
+	empty := new(structpb.Value)
+	proto.Size(empty)
+	equalProto(t, read[state](t, stored(t, &state{empty})).V, empty)
 }

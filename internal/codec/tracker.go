@@ -172,7 +172,7 @@ func isEmpty(p *plan, v reflect.Value) bool {
 	case p.class == classStruct:
 		unknown, _ := p.unknownBytes(v) // the capture reports an error
 		return len(unknown) == 0 && !slices.ContainsFunc(p.fields, func(f *field) bool { return !isEmpty(f.plan, f.in(v)) })
-	case p.storedAsWire():
+	case p.protobuf: // its caches do not count
 		return protomsg.Size(v.Addr()) == 0
 	case v.Kind() == reflect.Map || v.Kind() == reflect.Slice:
 		return v.Len() == 0

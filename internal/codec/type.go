@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/internal/readmostly"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Type is a type whose values can be stored.
@@ -32,6 +33,7 @@ func StateType(ptr reflect.Type) (*Type, error) {
 	if ptr == nil || ptr.Kind() != reflect.Pointer {
 		return nil, errors.New("it is not a pointer: return a pointer to a struct, or give it the methods Snapshot and Restore")
 	}
+	typereg.NameOneofs(ptr)
 	p, err := compile(func(c *compiler) (*plan, error) { return c.root(ptr.Elem()) })
 	if err != nil {
 		return nil, err
@@ -62,6 +64,7 @@ func ValueType(typ reflect.Type) (*Type, error) {
 	if t, ok := valueTypes.Load(typ); ok {
 		return t, nil
 	}
+	typereg.NameOneofs(typ)
 	p, err := planOf(typ)
 	if err != nil {
 		return nil, err
