@@ -213,8 +213,8 @@ func (c *Catalog) choose(before time.Time) (*Database, error) {
 	for _, d := range candidates {
 		choices = append(choices, fmt.Sprintf("%v ends with %s", d, d.Newest().Name()))
 	}
-	return nil, fmt.Errorf(`the backups are of different databases: %s: add the name of a backup to the location, `+
-		`pass --database to the command, or run "banyan backup retire" for the databases that are gone`, strings.Join(choices, "; "))
+	return nil, fmt.Errorf(`the backups are of different databases: %s: add the name of a backup to the path of the location, `+
+		`pass --database to the banyan command, or run "banyan backup retire" for the databases that are gone`, strings.Join(choices, "; "))
 }
 
 // Newest returns the last point.

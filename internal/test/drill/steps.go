@@ -112,6 +112,7 @@ func drill(work string) {
 		o.run(`kubectl apply -f deploy/kubernetes.yaml
 			test "$(kubectl get statefulset/shop -o jsonpath='{.spec.replicas}')" = 5`)
 	})
+	o.run("sed -i s/shop:latest/shop:v2/ deploy/kubernetes.yaml")
 	o.planned("Roll out a new version")
 	for _, machine := range workers {
 		o.step("Drain "+machine, true, func() { o.drain(machine) })

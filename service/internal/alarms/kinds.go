@@ -49,8 +49,10 @@ func (w *kindWatch) read(now time.Time) []sysmon.Reading {
 	}
 	if members := w.currentMembers(); !slices.Equal(members, w.members) {
 		w.members = members
-		w.due = now.Add(kindsSettle)
-		w.clean.Store(false)
+		// A check that is pending is not postponed, or constant changes would prevent it.
+		if settled := now.Add(kindsSettle); w.clean.Swap(false) || w.due.IsZero() || settled.Before(w.due) {
+			w.due = settled
+		}
 	}
 	if !w.clean.Load() && !now.Before(w.due) {
 		w.due = now.Add(kindsRecheck)

@@ -26,8 +26,9 @@ type alarmFixture struct {
 func (f *alarmFixture) start(increments time.Duration) *backupSchedule {
 	b := &backupSchedule{store: &f.store, cluster: &f.cluster, service: "shop", every: time.Hour, increments: increments, keep: 2,
 		compress: true, found: func(time.Time) {}, log: slog.New(slog.DiscardHandler), now: time.Now,
-		chain: fullBackups(func(context.Context, io.Writer) error {
+		chain: fullBackups(func(_ context.Context, w io.Writer) error {
 			if f.stall.Swap(false) {
+				_, _ = w.Write([]byte("the first bytes")) // only the stall matters
 				<-f.t.Context().Done()
 			}
 			return nil
@@ -93,5 +94,15 @@ func TestBackupAlarmWhileOtherNodeNeverFinishes(t *testing.T) {
 		}
 		f.expect(0, b, 1)
 		f.expect(5*time.Minute, b, 0)
+	})
+}
+
+func TestBackupAlarmForStalledFullBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &alarmFixture{t: t}
+		f.stall.Store(true)
+		b := f.start(0)
+		f.expect(4*time.Minute, b, 0)
+		f.expect(2*time.Minute, b, 1)
 	})
 }

@@ -209,22 +209,26 @@ func (b *backupSchedule) noteOthers(c *backupset.Catalog) {
 		taken = taken || slices.ContainsFunc(d.Points, uncompressed)
 		newest := d.Newest().Time
 		if len(own) > 0 && newest.After(own[0].Time) && b.now().Sub(newest) < b.overdue() {
-			alarm = b.sharingAlarm(twoBackupWriters, d, "also writes backups here")
-		} else if alarm == nil {
-			alarm = b.sharingAlarm(foreignBackups, d, "has backups here, which will not be deleted")
+			alarm = b.sharingAlarm(twoBackupWriters, d, "also writes backups here", true)
+		} else if alarm == nil || alarm.Kind == foreignBackups && d.Name == b.identity.Parent {
+			// Retiring the parent also passes on the databases that it has succeeded.
+			alarm = b.sharingAlarm(foreignBackups, d, "has backups here, which will not be deleted", len(own) > 0)
 		}
 	}
 	b.namesTaken = taken && !slices.ContainsFunc(own, uncompressed)
 	b.shared.Store(alarm)
 }
 
-func (b *backupSchedule) sharingAlarm(kind sysmon.Kind, other *backupset.Database, what string) *sysmon.Reading {
+func (b *backupSchedule) sharingAlarm(kind sysmon.Kind, other *backupset.Database, what string, backedUp bool) *sysmon.Reading {
 	self := &backupset.Database{Name: b.identity.Database, Parent: b.identity.Parent}
+	retire := fmt.Sprintf("run: banyan backup retire %q %s --successor %s", b.location, other.Name, self.Name)
+	if !backedUp { // the command refuses a successor without backups
+		retire = "wait for this cluster's first backup. This alarm then shows the command that retires the other."
+	}
 	return &sysmon.Reading{Kind: kind, On: "database", Over: true,
 		Text: fmt.Sprintf("this is %v, and %v %s; its newest is %s", self, other, what, other.Newest().Name()),
 		Advice: "Stop a test copy, and give it its own -backup-dir. If this cluster was started empty by mistake, restore it. " +
-			"If this cluster is production, and the other database is gone for good, run: " +
-			fmt.Sprintf("banyan backup retire %q %s --successor %s", b.location, other.Name, self.Name)}
+			"If this cluster is production, and the other database is gone for good, " + retire}
 }
 
 // claim records that this database is about to write a label with the given time.

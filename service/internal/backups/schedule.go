@@ -35,8 +35,8 @@ const (
 	abandonedAfter = time.Hour
 	// slowIncrement is how long an increment may take without an alarm, unless the interval is longer.
 	slowIncrement = 5 * time.Minute
-	// slowSnapshot is how long a backup may take to produce its first bytes without an alarm.
-	slowSnapshot = 5 * time.Minute
+	// maxSilence is how long a backup may write nothing without an alarm.
+	maxSilence = 5 * time.Minute
 )
 
 // backupSchedule writes a backup whenever the newest one of its database in a store is too old. So restarts do not
@@ -67,7 +67,7 @@ type backupSchedule struct {
 
 	failure   atomic.Pointer[string]         // of the last attempt
 	began     atomic.Pointer[time.Time]      // of the attempt under way
-	opening   atomic.Pointer[time.Time]      // when the point under way was begun, until it has produced bytes
+	advanced  atomic.Pointer[time.Time]      // when the point under way was begun or last written to, until it is complete
 	shared    atomic.Pointer[sysmon.Reading] // the alarm about another database
 	increment atomic.Bool                    // one is being written
 
@@ -135,8 +135,8 @@ func (b *backupSchedule) readings(now time.Time) (list []sysmon.Reading) {
 	if began := b.began.Load(); began != nil && now.Sub(*began) > overdue {
 		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
-	if began := b.opening.Load(); began != nil && now.Sub(*began) > slowSnapshot {
-		text = new(fmt.Sprintf("it has written nothing for %v", slowSnapshot))
+	if last := b.advanced.Load(); last != nil && now.Sub(*last) > maxSilence {
+		text = new(fmt.Sprintf("it has written nothing for %v", maxSilence))
 	}
 	text = cmp.Or(text, b.pruneFailure(now))
 	if text != nil {
@@ -179,6 +179,9 @@ func (b *backupSchedule) run(ctx context.Context) {
 			b.failure.Store(new(err.Error()))
 			b.log.Error("backup failed", "error", err)
 			wait = min(b.interval(), backupPoll<<min(failures, 4))
+			if wait < backupPoll { // each attempt pauses the writers
+				wait = min(wait<<min(failures, 16), backupPoll)
+			}
 			failures++
 		}
 	}
@@ -251,10 +254,13 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	defer b.increment.Store(false)
 	stop := b.announce(ctx, full || b.handover != "")
 	p := backupset.Point{Service: b.service}
-	b.opening.Store(new(time.Now()))
-	defer b.opening.Store(nil)
+	b.advanced.Store(new(time.Now()))
+	defer b.advanced.Store(nil)
 	err := b.chain.Next(ctx, full, func(produce func(io.Writer) error) (err error) {
-		write := func(w io.Writer) error { return produce(openedWriter{w, b}) }
+		write := func(w io.Writer) error {
+			defer b.advanced.Store(nil) // verifying a large backup takes long
+			return produce(progressWriter{w, b})
+		}
 		// The time is rounded up, so that the point has nothing that happened after it.
 		p.Time = b.now().Truncate(time.Millisecond).Add(time.Millisecond)
 		if full {
@@ -288,15 +294,16 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	return nil
 }
 
-// openedWriter records that a backup has its snapshot.
-type openedWriter struct {
+// progressWriter records that a backup advances.
+type progressWriter struct {
 	w io.Writer
 	b *backupSchedule
 }
 
-func (o openedWriter) Write(p []byte) (int, error) {
-	o.b.opening.Store(nil)
-	return o.w.Write(p)
+func (w progressWriter) Write(p []byte) (int, error) {
+	n, err := w.w.Write(p)
+	w.b.advanced.Store(new(time.Now()))
+	return n, err
 }
 
 // putFull completes the name of a full backup, and stores it with its label.
