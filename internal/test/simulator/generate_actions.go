@@ -147,8 +147,12 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 
 // addDistantBackup adds a backup between distant nodes: in some seeds amid the other faults, and in others after them.
 func (g *generator) addDistantBackup() {
-	if g.oneIn(8) {
-		at := pick(g, g.between(0, g.span), g.span+2*recovery)
-		g.addAction(at, &Action{Do: distantFault, N: g.random.IntN(100)})
+	if !g.oneIn(8) {
+		return
+	}
+	at := pick(g, g.between(0, g.span), g.span+3*recovery, g.span+3*recovery)
+	g.addAction(at, &Action{Do: distantFault, N: g.random.IntN(100)})
+	for i := range Duration(commandTimeout / second) { // only a writer ends a hold
+		g.addProgram(at+i*second, g.opTo(Call, account+pick(g, "/k0", "/k1", "/k2", "/k3", "/k4"), g.newOp(Append)))
 	}
 }
