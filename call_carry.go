@@ -26,7 +26,7 @@ import (
 //
 // The names and the URL-escaped values of one message may have 4 KiB together; beyond that the message is not sent. A
 // name has up to 64 of a to z, 0 to 9, _, . and -. Carry panics if it is invalid or declared twice.
-func Carry[T ~string](name string, key any) { //lint:any as for context.WithValue
+func Carry[T ~string](name string, key any) {
 	if key == nil || !reflect.TypeOf(key).Comparable() {
 		panic("banyan: Carry " + name + ": the key must be comparable and not nil")
 	}
@@ -159,7 +159,7 @@ type turnView struct{ p *Self }
 func (v turnView) Deadline() (time.Time, bool) { return v.p.Deadline() }
 func (v turnView) Done() <-chan struct{}       { return v.p.Done() }
 func (v turnView) Err() error                  { return v.p.Err() }
-func (v turnView) Value(key any) any           { return v.p.value(key, false) } //lint:any of context.Context
+func (v turnView) Value(key any) any           { return v.p.value(key, false) }
 
 // inScope runs f while the values of the process are those of scope.
 func (p *Self) inScope(scope context.Context, f func() error) error {

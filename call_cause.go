@@ -38,7 +38,7 @@ func (p *Self) ownedLife() context.Context {
 	return &ownedContext{p.life(), p, p.cause()}
 }
 
-func (c *ownedContext) Value(key any) any { //lint:any of context.Context
+func (c *ownedContext) Value(key any) any {
 	switch key {
 	case ownerKey{}:
 		return c.owner

@@ -34,7 +34,7 @@ type Step struct {
 	// sender has several receivers or a router.
 	To string
 	// Message is the message, or the argument of a job. It must not be changed, or kept after the interceptor returns.
-	Message any //lint:any a message of any type
+	Message any
 	// Queued is how long a call or cast has waited in the mailbox, or 0 if that is not known.
 	Queued time.Duration
 }
@@ -116,7 +116,7 @@ func (o *outgoing) interceptor(ctx context.Context) Interceptor {
 
 func (r Ref[S]) handleOf() *handle { return r.h }
 
-func titleOf(to any) string { //lint:any a Dest
+func titleOf(to any) string {
 	if s, ok := to.(fmt.Stringer); ok {
 		return s.String()
 	}
@@ -142,7 +142,7 @@ func interceptCast(ctx context.Context, i Interceptor, o outgoing) error {
 }
 
 // observe runs a handler with the values that its message has carried, inside the interceptor and the traces.
-func (p *Self) observe(kind string, message any, a annotation, handle func() error) (err error) { //lint:any see Step
+func (p *Self) observe(kind string, message any, a annotation, handle func() error) (err error) {
 	n, s := p.node, Step{Handling: true, Kind: kind, Message: message}
 	if n.observers.Load() != 0 {
 		s.To = p.title()
@@ -182,12 +182,12 @@ func observeCast(p *Self, rec *record, message parcel, a annotation) (result err
 }
 
 // observeStored is observe for the posts and reminders of package place.
-func (p *Self) observeStored(kind string, message any, carried carry.Set, handle func() error) error { //lint:any see Step
+func (p *Self) observeStored(kind string, message any, carried carry.Set, handle func() error) error {
 	return p.observe(kind, message, annotation{carried: carried}, handle)
 }
 
 // Intercept runs f inside the interceptor of the node of ctx, if there is one.
-func (internals) Intercept(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error { //lint:any see Step
+func (internals) Intercept(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error {
 	return Intercept(ctx, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
 }
 

@@ -119,14 +119,14 @@ type stampedReply struct {
 
 func (r *stampedReply) Stamp() string { return r.stamp }
 
-func (r *stampedReply) Result() (any, error) { //lint:any see turn.Stamped
+func (r *stampedReply) Result() (any, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
 	return r.payload.pointerIn(&r.reply), nil
 }
 
-func (r *stampedReply) Set(fill func(any) error) { //lint:any see turn.Stamped
+func (r *stampedReply) Set(fill func(any) error) {
 	r.reply = envelope{ptr: r.payload.allocate()}
 	r.err = Nested(fill(r.payload.pointerIn(&r.reply)))
 	if r.err != nil {

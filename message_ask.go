@@ -18,10 +18,10 @@ import (
 // file does the same for Ask and Tell to a server of this node, so the result does not depend on where the server runs.
 
 // termMessage is Ask or Tell.
-type termMessage interface{ term() any } //lint:any a term
+type termMessage interface{ term() any }
 
-func (a Ask[R]) term() any { return a.Term } //lint:any a term
-func (t Tell) term() any   { return t.Term } //lint:any a term
+func (a Ask[R]) term() any { return a.Term }
+func (t Tell) term() any   { return t.Term }
 
 // typed converts m to the message that p has registered for its term. The record is nil if there is none.
 func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error) {
@@ -44,7 +44,7 @@ func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error
 	return mt.r, mt.r.msg.address(msg), nil
 }
 
-func (t *Target) lookupTerm(isCall bool, message any) *MessageType { //lint:any a term
+func (t *Target) lookupTerm(isCall bool, message any) *MessageType {
 	switch m := message.(type) {
 	case Atom:
 		return t.Lookup(isCall, m, 0)
@@ -64,7 +64,7 @@ func (t *Target) lookupTerm(isCall bool, message any) *MessageType { //lint:any 
 
 // askedResult is the result of an Ask that a typed handler has served, as if it had come from another node.
 func askedResult(c *call, want *payload, failure error) (r parcel, err error) {
-	var reply any //lint:any a term
+	var reply any
 	if failure == nil {
 		reply = c.rec.reply.value(c.reply.parcel())
 	} else {
@@ -96,7 +96,7 @@ func (r *record) sendDecoded(ctx context.Context, dest any, message unsafe.Point
 }
 
 // Typed converts a term to the call or cast that is registered for it with a type of state.
-func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (typed turn.Typed, _ error) { //lint:any a term
+func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (typed turn.Typed, _ error) {
 	terms := typereg.Terms.Load()
 	t, err := terms.Generic(message)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // fromRecord converts a tuple or an atom to T, if T is registered as that record.
-func fromRecord[T any](n *Node, m any) (value T, ok bool) { //lint:any a message
+func fromRecord[T any](n *Node, m any) (value T, ok bool) {
 	tag, isAtom := m.(Atom)
 	if tuple, isTuple := m.(term.Tuple); isTuple && len(tuple) > 0 {
 		tag, isAtom = tuple[0].(Atom)
@@ -45,7 +45,7 @@ type arrival struct {
 }
 
 // checkArrival logs, once for each type, that a Banyan node receives m as another type.
-func (l *remoteNode) checkArrival(m any) { //lint:any a message
+func (l *remoteNode) checkArrival(m any) {
 	switch m.(type) {
 	case nil, Atom, term.Tuple, int, []byte:
 		return
@@ -68,13 +68,13 @@ func (l *remoteNode) checkArrival(m any) { //lint:any a message
 	}
 }
 
-func (n *Node) arrivalOf(m any) *arrival { //lint:any a message
+func (n *Node) arrivalOf(m any) *arrival {
 	sent := reflect.TypeOf(m)
 	if known, ok := n.arrivals.Load(sent); ok {
 		return known.(*arrival)
 	}
 	a := &arrival{sent: sent, arrives: sent}
-	var received any //lint:any a message
+	var received any
 	if terms := typereg.Terms.Load(); terms != nil && !isOwnMessage(sent) && terms.Into(m, &received, n) == nil {
 		a.arrives = reflect.TypeOf(received)
 	}

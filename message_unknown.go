@@ -56,7 +56,7 @@ func messageName(v any) string {
 	switch v := v.(type) {
 	case Atom:
 		return string(v)
-	case interface{ Get(key any) (any, bool) }: //lint:any etf.Map, which this package may not import
+	case interface{ Get(key any) (any, bool) }:
 		name, _ := v.Get(Atom("__struct__"))
 		if name, ok := name.(Atom); ok {
 			return "%" + string(name)

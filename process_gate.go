@@ -145,7 +145,7 @@ func isReadOnly(rec *record, holder *envelope) (is bool) {
 }
 
 // absent returns an error if a message is only for a server that exists, and the gate says that this one does not.
-func (p *Self) absent(message any) error { //lint:any of the user's type
+func (p *Self) absent(message any) error {
 	if g := p.gate(); g != nil && turn.NeedsServer(message) {
 		return g.Absent()
 	}
@@ -299,7 +299,7 @@ func holdCast(ctx context.Context, from caller, g gate, o outgoing) error {
 }
 
 // holdSend is holdCast for Send, SendName and SendAlias.
-func holdSend(ctx context.Context, from caller, g gate, to string, m any, send func(context.Context, any) error) error { //lint:any as for Send
+func holdSend(ctx context.Context, from caller, g gate, to string, m any, send func(context.Context, any) error) error {
 	var e envelope
 	err := e.copyInfo(m)
 	if err == nil {

@@ -5,7 +5,7 @@ package banyan
 // arrivalHandler handles casts from other nodes to one server on the goroutine that has read them.
 type arrivalHandler struct {
 	to   *Self
-	take func(message any) bool //lint:any a pointer to any registered cast
+	take func(message any) bool
 }
 
 // OnArrival offers each registered cast from another node to take, before it enters the mailbox of p. If take returns
@@ -13,7 +13,7 @@ type arrivalHandler struct {
 //
 // The readers of all connections call take concurrently, so it must not block. A node has one such function, and a
 // later call replaces it.
-func (internals) OnArrival(p *Self, take func(message any) bool) (remove func()) { //lint:any see arrivalHandler
+func (internals) OnArrival(p *Self, take func(message any) bool) (remove func()) {
 	a := &arrivalHandler{to: p, take: take}
 	p.node.onArrival.Store(a)
 	return func() { p.node.onArrival.CompareAndSwap(a, nil) }

@@ -52,7 +52,7 @@ const hintTime = 30 * time.Second
 
 // awaitHints is awaitGreeting for a message that would arrive changed without hints. If typed, v points to it.
 // Under NoWait such a message is refused. Banyan's own messages do not depend on hints.
-func (l *remoteNode) awaitHints(ctx context.Context, from caller, v any, typed bool, until int64) error { //lint:any a message
+func (l *remoteNode) awaitHints(ctx context.Context, from caller, v any, typed bool, until int64) error {
 	if v != nil && isOwnMessage(reflect.TypeOf(v)) {
 		return nil
 	}

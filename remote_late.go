@@ -14,7 +14,7 @@ import (
 // neither. m is the message: a value of its type, or a term where that is not known any more. f is called by who reads
 // from the link, so it must not wait. One f is told at a time: a later call of OnLateCast takes its place.
 func (n *Node) OnLateCast(f func(to PID, m any)) (remove func()) {
-	return n.onLateCast(func(to PID, m any, _ carry.Set) { //lint:any see OnLateCast
+	return n.onLateCast(func(to PID, m any, _ carry.Set) {
 		if late, ok := m.(hint.Late); ok {
 			m = late.Term
 		}

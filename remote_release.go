@@ -23,7 +23,7 @@ func (l *remoteNode) wrapsState(ctx context.Context) bool {
 	if !l.banyan.Load() && l.release.Load() == 0 {
 		ctx, cancel := context.WithTimeout(NoConnect(ctx), releaseTimeout)
 		defer cancel()
-		args := []any{Atom("release"), Atom("erlang"), Atom("system_info"), []Atom{"otp_release"}} //lint:any terms
+		args := []any{Atom("release"), Atom("erlang"), Atom("system_info"), []Atom{"otp_release"}}
 		if reason, err := RunAt(ctx, l.name, "erpc", "execute_call", args); err == nil {
 			l.release.Store(l.n.releaseIn(reason))
 		}
@@ -45,7 +45,7 @@ func (n *Node) releaseIn(reason error) int32 {
 }
 
 // unwrapState returns the state in a node's answer to get_state.
-func (n *Node) unwrapState(ctx context.Context, node Atom, answer any) any { //lint:any terms
+func (n *Node) unwrapState(ctx context.Context, node Atom, answer any) any {
 	if t, _ := answer.(term.Tuple); len(t) == 2 {
 		if ok, _ := t[0].(Atom); ok == "ok" {
 			if l := n.remotes.get(node); l != nil && l.wrapsState(ctx) {
@@ -63,7 +63,7 @@ func (l *remoteNode) answerState(req *SystemRequest, deliver func(*SystemRequest
 			deliver(req)
 			return
 		}
-		deliver(&SystemRequest{Op: req.Op, Answer: func(st ServerStatus) any { //lint:any a term
+		deliver(&SystemRequest{Op: req.Op, Answer: func(st ServerStatus) any {
 			return term.Tuple{Atom("ok"), req.Answer(st)}
 		}})
 	}

@@ -169,7 +169,7 @@ type gated struct {
 	notices *atomic.Int64
 }
 
-func (g *gated) Info(self *banyan.Self, _ any) error { //lint:any as Info requires
+func (g *gated) Info(self *banyan.Self, _ any) error {
 	defer g.notices.Add(1)
 	return g.gate.Wait(self)
 }

@@ -22,7 +22,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 )
 
-type anything = any //lint:any these tests are about what an interface holds
+type anything = any
 
 type (
 	shape     interface{ area() int }

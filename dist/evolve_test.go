@@ -119,7 +119,7 @@ func TestTupleAndMapOfOneNameCoexist(t *testing.T) {
 }
 
 func TestSharedNameIsNotResolvedInAny(t *testing.T) {
-	var got any //lint:any the decoder chooses the type
+	var got any
 	data, err := etf.Marshal(newClear{})
 	err = errors.Join(err, etf.Unmarshal(data, &got))
 	if err != nil {

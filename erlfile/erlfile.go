@@ -49,7 +49,7 @@ type Row struct {
 
 // Scan converts the elements of the row into the values that fields point to, one for each. A nil skips its element,
 // such as the name of a record. A struct takes a map, unless banyan.RegisterType has given it another form.
-func (r Row) Scan(fields ...any) error { //lint:any pointers of any type
+func (r Row) Scan(fields ...any) error {
 	if len(fields) != len(r.Tuple) {
 		return fmt.Errorf("the row has %d elements, and Scan got %d: pass nil for those to skip", len(r.Tuple), len(fields))
 	}
@@ -138,7 +138,7 @@ func Rows(r io.Reader) iter.Seq2[Row, error] {
 	}
 }
 
-type term = any //lint:any an Erlang term
+type term = any
 
 // reader decodes the terms of a log.
 type reader struct {

@@ -15,7 +15,7 @@ import (
 // This file is the codec's side of package hint. Only messages between Banyan nodes have hints; otherwise Encoder.hints
 // and Decoder.hints are nil. Generic terms, errors and the results of MarshalTerm never have any: see Encoder.unhinted.
 
-func needsHints(v any, typed bool) bool { //lint:any any message
+func needsHints(v any, typed bool) bool {
 	e := Encoder{hints: new(hint.Writer)}
 	if !typed {
 		v = new(hint.Plain(v))
@@ -24,7 +24,7 @@ func needsHints(v any, typed bool) bool { //lint:any any message
 }
 
 // unhinted is term without hints.
-func (e *Encoder) unhinted(v any) error { //lint:any a term
+func (e *Encoder) unhinted(v any) error {
 	if e.hints == nil {
 		return e.term(v)
 	}
@@ -201,7 +201,7 @@ func hintDurations(p *plan, unit time.Duration) {
 }
 
 // dynamic writes the content of an interface, with a hint of its type unless the generic term has that type.
-func (e *Encoder) dynamic(v any) error { //lint:any the content of an interface
+func (e *Encoder) dynamic(v any) error {
 	if e.hints == nil {
 		return e.nested(v)
 	}
@@ -263,7 +263,7 @@ func decDynamic(d *Decoder, p unsafe.Pointer) error {
 
 // dynamic reads the content of an interface of type iface by its hint. If ok is false it has read nothing: there is no
 // hint, or this program has no such type.
-func (d *Decoder) dynamic(iface reflect.Type) (v any, ok bool, err error) { //lint:any the content of an interface
+func (d *Decoder) dynamic(iface reflect.Type) (v any, ok bool, err error) {
 	if d.hints == nil {
 		return nil, false, nil
 	}

@@ -105,8 +105,8 @@ type fieldsDecoder struct {
 }
 
 var (
-	fieldsEncoders = sync.Pool{New: func() any { return new(fieldsEncoder) }} //lint:any sync.Pool
-	fieldsDecoders = sync.Pool{New: func() any { return new(fieldsDecoder) }} //lint:any sync.Pool
+	fieldsEncoders = sync.Pool{New: func() any { return new(fieldsEncoder) }}
+	fieldsDecoders = sync.Pool{New: func() any { return new(fieldsDecoder) }}
 )
 
 func (f *fieldsEncoder) release() {

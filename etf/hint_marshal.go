@@ -17,7 +17,7 @@ import (
 
 // MarshalExact encodes what p points to for a receiver whose release is unknown. data is the result of Marshal, and err
 // its error. exact is nil if data loses nothing, and may be set despite an error.
-func (internals) MarshalExact(p any) (data, exact []byte, err error) { //lint:any a pointer to any message
+func (internals) MarshalExact(p any) (data, exact []byte, err error) {
 	var w hint.Writer
 	term, err := marshalPointer(p, &w)
 	if err != nil || len(w.Bytes()) == 0 {
@@ -31,7 +31,7 @@ func (internals) MarshalExact(p any) (data, exact []byte, err error) { //lint:an
 	return data, exact, err
 }
 
-func marshalPointer(p any, w *hint.Writer) ([]byte, error) { //lint:any a pointer to any message
+func marshalPointer(p any, w *hint.Writer) ([]byte, error) {
 	e := encoders.Get().(*Encoder)
 	e.Reset(nil, nil)
 	e.hints = w
@@ -47,7 +47,7 @@ func marshalPointer(p any, w *hint.Writer) ([]byte, error) { //lint:any a pointe
 }
 
 // UnmarshalExact decodes the results of MarshalExact into what p points to. env is the Env of the Decoder.
-func (internals) UnmarshalExact(data, exact []byte, p, env any) error { //lint:any a pointer to any message
+func (internals) UnmarshalExact(data, exact []byte, p, env any) error {
 	var hints *hint.Reader
 	if len(exact) > 0 {
 		size, n := binary.Uvarint(exact)

@@ -33,7 +33,7 @@ const (
 	errorDescriptor  = "\x02"
 )
 
-var anyType = reflect.TypeFor[any]() //lint:any the type itself
+var anyType = reflect.TypeFor[any]()
 
 // builtinTypes need no registration. Their order is part of the protocol: only append, up to 64.
 var builtinTypes = []reflect.Type{

@@ -10,7 +10,7 @@ import (
 // JSONValue gives a decoded term as encoding/json takes it: lists and tuples as arrays, maps as objects, binaries as
 // strings or, if they are no UTF-8, in hexadecimal. true, false and nil are JSON's; what JSON has not is the text of
 // [Format].
-func JSONValue(t any) any { //lint:any a term, and what JSON can have
+func JSONValue(t any) any {
 	switch t := t.(type) {
 	case Atom:
 		switch t {

@@ -33,7 +33,7 @@ type privateCompiler struct {
 	unordered bool
 }
 
-func (c *privateCompiler) describe(format string, args ...any) { //lint:any as fmt
+func (c *privateCompiler) describe(format string, args ...any) {
 	c.layout = fmt.Appendf(c.layout, format, args...)
 }
 

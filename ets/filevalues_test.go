@@ -17,7 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-type anything = any //lint:any these tests are about what an interface holds
+type anything = any
 
 type (
 	box[T anything] struct{ V T }

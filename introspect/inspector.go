@@ -45,7 +45,7 @@ func newInspector(_ context.Context, self *banyan.Self) (*inspector, error) {
 type tick struct{}
 
 // Info ends it when nobody has asked for long.
-func (s *inspector) Info(self *banyan.Self, m any) error { //lint:any the runtime's messages
+func (s *inspector) Info(self *banyan.Self, m any) error {
 	if _, ok := m.(tick); ok {
 		if s.quiet && s.working.Load() == 0 {
 			self.Stop(nil)

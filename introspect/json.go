@@ -15,7 +15,7 @@ import (
 
 // JSON gives an answer of this package as programs read it: names in small letters with underscores, durations in
 // seconds, pids as text, and null for what is not known.
-func JSON(answer any) ([]byte, error) { //lint:any an answer
+func JSON(answer any) ([]byte, error) {
 	b, err := marshal(plain(reflect.ValueOf(answer)))
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func JSON(answer any) ([]byte, error) { //lint:any an answer
 }
 
 // marshal leaves < and > as they are: pids have them, and who searches for one types them.
-func marshal(v any) ([]byte, error) { //lint:any part of an answer
+func marshal(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

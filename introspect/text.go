@@ -24,7 +24,7 @@ const (
 
 // Text prints a state, as banyan.Inspect gives it, for people: a line for each field, short lists and maps in
 // one line. What is more than 32 kB is left out.
-func Text(state any) string { //lint:any a state
+func Text(state any) string {
 	p := printer{}
 	p.value(state, 0)
 	s := p.b.String()

@@ -62,7 +62,7 @@ func (v lettersPage) Action(do string) string {
 	return "act?" + q.Encode()
 }
 
-func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	if o.entities == nil {
 		return nil, errNoEntities
 	}

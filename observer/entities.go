@@ -75,7 +75,7 @@ const setStorage = "set Options.Storage to storage.New(node), from package intro
 // via is the node that the entity pages ask.
 func (o *Observer) via() string { return string(o.nodeWith(placeFeature)) }
 
-func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	s, ok := o.opts.Storage.(introspect.EntityStorage)
 	if !ok || o.entities == nil {
 		return nil, errNoEntities

@@ -45,7 +45,7 @@ const maxStateBytes = 64 << 10
 // OutboxCut reports whether the entity may have more posts and jobs than are listed.
 func (v entityPage) OutboxCut() bool { return len(v.Outbox) >= entityview.MaxOutbox }
 
-func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	if o.entities == nil {
 		return nil, errNoEntities
 	}

@@ -30,7 +30,7 @@ const (
 	maxDuplicateKeys = 10 // of each value
 )
 
-func loadKeys(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadKeys(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	if o.entities == nil {
 		return nil, errNoEntities
 	}

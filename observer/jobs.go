@@ -85,7 +85,7 @@ func (o *Observer) jobNodes(ctx context.Context) (nodes []string, _ error) {
 	return nodes, err
 }
 
-func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	nodes, err := o.jobNodes(ctx)
 	if err != nil {
 		return nil, err

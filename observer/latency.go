@@ -36,7 +36,7 @@ type latencyRow struct {
 	Mean, P50, P90, P99 time.Duration
 }
 
-func loadLatency(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) { //lint:any page.load
+func loadLatency(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
 	v := latencyPage{Node: q.Get("node")}
 	var plain latency.Reports
 	var plainErr error

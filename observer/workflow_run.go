@@ -17,7 +17,7 @@ import (
 // runView is the page of a run.
 type runView workflowops.Run
 
-func loadRun(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+func loadRun(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	get := workflowops.Client.Get
 	if who.role >= Operator {
 		get = workflowops.Client.GetWithValues

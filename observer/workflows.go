@@ -61,7 +61,7 @@ func (v runsPage) NextPage() string {
 	return "/" + runsPath + "?" + q.Encode()
 }
 
-func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) { //lint:any page.load
+func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
 	f := workflowops.Filter{Workflow: strings.TrimSpace(q.Get("workflow")), Status: q.Get("status"),
 		IDPrefix: q.Get("prefix"), Children: q.Get("children") == "1"}
 	if err := f.Check(); err != nil {

@@ -21,17 +21,17 @@ const (
 
 // change is one element of an update.
 type change struct {
-	group          any //lint:any a term
+	group          any
 	added, removed []banyan.PID
 }
 
 // inVersion returns a message of version 0 as the peer takes it.
-func (p *peer) inVersion(message any) any { //lint:any terms
+func (p *peer) inVersion(message any) any {
 	if p == nil || !p.v1 {
 		return message
 	}
 	t := message.(etf.Tuple)
-	asList := func(pids any) any { //lint:any terms
+	asList := func(pids any) any {
 		list, _ := pidsOf(pids)
 		return pidList(list)
 	}
@@ -54,7 +54,7 @@ func (p *peer) inVersion(message any) any { //lint:any terms
 	return etf.Tuple{atomLocalData, t[1], 1, groups}
 }
 
-func parseUpdate(term any) (changes []change, ok bool) { //lint:any a term
+func parseUpdate(term any) (changes []change, ok bool) {
 	list, ok := term.(etf.List)
 	for _, e := range list {
 		t, _ := e.(etf.Tuple)

@@ -206,7 +206,7 @@ func withoutCrash(reason error) error {
 }
 
 // Ready implements turn.Gate.
-func (a *activation) Ready(state any) error { //lint:any the user's state
+func (a *activation) Ready(state any) error {
 	if a.standIn == nil { // a stand-in starts without a state
 		if err := a.restore(state); err != nil {
 			return err

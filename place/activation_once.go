@@ -133,7 +133,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 		r.Fail(err) // the caller sends it again
 		return true
 	case err != nil:
-		r.Set(func(any) error { return fmt.Errorf("place: %s: %w", a.name, err) }) //lint:any the reply
+		r.Set(func(any) error { return fmt.Errorf("place: %s: %w", a.name, err) })
 	case found.Outcome != nil:
 		a.createsNothing()
 		replay(r, found.Outcome)

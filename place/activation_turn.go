@@ -20,7 +20,7 @@ import (
 
 // turnState belongs to the goroutine that loads, and then to the process's turns.
 type turnState struct {
-	state any        //lint:any of the user's type
+	state any
 	saved savedState // nil unless the state is saved and has been restored
 	// record is the result of the last completed turn. Once staged, a record is shared and never modified.
 	record *store.Record
@@ -55,7 +55,7 @@ func (a *activation) expired(r store.Record) bool {
 }
 
 // restore applies the loaded record to the constructor's state.
-func (a *activation) restore(state any) error { //lint:any the user's state
+func (a *activation) restore(state any) error {
 	a.state = state
 	if a.d.saving == unsaved {
 		return nil

@@ -37,7 +37,7 @@ type turnWork struct {
 	causes         []*cause      // of its posts and reminders; a Behaviour may handle several
 }
 
-var turnWorks = sync.Pool{New: func() any { return new(turnWork) }} //lint:any of sync.Pool
+var turnWorks = sync.Pool{New: func() any { return new(turnWork) }}
 
 // work returns the work of the open turn. It is valid until that ends.
 func (a *activation) work() *turnWork {

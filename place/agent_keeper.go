@@ -91,7 +91,7 @@ func (k *keeper) wake() {
 }
 
 // Info is what the keeper does.
-func (k *keeper) Info(self *banyan.Self, m any) error { //lint:any any message
+func (k *keeper) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case wakeUp:
 		k.mu.Lock()

@@ -266,7 +266,7 @@ func (n *nestedCall) end(err error, deduplicated bool) {
 }
 
 // ticket returns the ticket of a call that the turn makes.
-func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.Time) (turn.Ticket, error) {
 	readOnly, idempotent := markersOf(query)
 	message, content := messageName(reflect.TypeOf(query)), reflect.Value{}
 	if readOnly { // a rerun may read more or less often
@@ -319,7 +319,7 @@ func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntr
 }
 
 // Stamp implements turn.Cause.
-func (c *cause) Stamp(ctx context.Context, to turn.Address, query any, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (c *cause) Stamp(ctx context.Context, to turn.Address, query any, deadline time.Time) (turn.Ticket, error) {
 	p := c.a.tenure.p
 	if ofPlace(query) || !p.mayBePlaced(to) || !p.store.Upgraded() || !c.mayRerun() {
 		return nil, nil

@@ -34,7 +34,7 @@ type declaration struct {
 	retryFor time.Duration
 	// Of Entities and Singleton.
 	deliver deliverer
-	dest    func(key string) any //lint:any a banyan.Dest of the state
+	dest    func(key string) any
 	where   func(ctx context.Context, key string) (banyan.Atom, error)
 	resolve func(ctx context.Context, key string) (banyan.PID, error)
 
@@ -61,7 +61,7 @@ type constructor struct {
 	castType  func(stored string) *reminderType
 	// spawnBlank is spawn without the user's constructor, which construct runs in an existing process.
 	spawnBlank func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
-	construct  func(*banyan.Self) (any, error) //lint:any the user's state
+	construct  func(*banyan.Self) (any, error)
 }
 
 func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) constructor {
@@ -71,7 +71,7 @@ func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) 
 		tickAfter:  tickAfter[S],
 		castType:   castType[S],
 		spawnBlank: spawnerOf(func(context.Context, *banyan.Self) (blank S, _ error) { return blank, nil }),
-		construct:  func(self *banyan.Self) (any, error) { return start(self, self) }, //lint:any the user's state
+		construct:  func(self *banyan.Self) (any, error) { return start(self, self) },
 	}
 }
 

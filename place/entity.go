@@ -55,7 +55,7 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	}
 	kind := &Kind[S]{k}
 	d.deliver, d.where = delivererOf(func(key string) banyan.Dest[S] { return kind.Of(key) }), k.Where
-	d.dest = func(key string) any { return kind.Of(key) } //lint:any see declaration
+	d.dest = func(key string) any { return kind.Of(key) }
 	d.resolve = func(ctx context.Context, key string) (banyan.PID, error) {
 		ref, err := kind.Of(key).Resolve(ctx)
 		return ref.PID(), err

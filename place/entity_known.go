@@ -24,8 +24,8 @@ type knownEntities struct {
 type knownEntity struct {
 	key    string
 	by     *localKind
-	entity any //lint:any an Entity of the kind's type
-	trial  any //lint:any a trial of it
+	entity any
+	trial  any
 	pid    banyan.PID
 	cast   bool        // a note was sent there, and nobody tells whether it has come
 	gone   atomic.Bool // it was not found there

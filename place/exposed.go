@@ -21,7 +21,7 @@ type exposable interface {
 }
 
 // Operations returns what a job type, kind, log or index offers. For any other value it returns nil.
-func (internals) Operations(declaration any) ([]exposed.Operation, error) { //lint:any an argument of service.Expose
+func (internals) Operations(declaration any) ([]exposed.Operation, error) {
 	if d, ok := declaration.(exposable); ok {
 		return d.operations()
 	}
@@ -29,7 +29,7 @@ func (internals) Operations(declaration any) ([]exposed.Operation, error) { //li
 }
 
 func (j *Job[T]) operations() ([]exposed.Operation, error) {
-	enqueue := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
+	enqueue := func(ctx context.Context, r exposed.Request) (any, error) {
 		opts := []PostOption{After(r.Delay)}
 		if r.Key != "" {
 			opts = append(opts, Named(r.Key))
@@ -42,7 +42,7 @@ func (j *Job[T]) operations() ([]exposed.Operation, error) {
 		}
 		return nil, j.EnqueueOnce(ctx, Once(r.Once), *r.Value.(*T), opts...)
 	}
-	cancel := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
+	cancel := func(ctx context.Context, r exposed.Request) (any, error) {
 		if r.Once == "" {
 			return nil, j.Cancel(ctx, r.Key)
 		}
@@ -60,12 +60,12 @@ func (k *Kind[S]) operations() ([]exposed.Operation, error) {
 		return nil, err
 	}
 	view := viewOf(k.d.state)
-	peek := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
+	peek := func(ctx context.Context, r exposed.Request) (any, error) {
 		state, _, err := k.Peek(ctx, r.Key)
 		return view.of(state), err
 	}
 	// It waits until the state has another digest than the cursor.
-	watch := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
+	watch := func(ctx context.Context, r exposed.Request) (any, error) {
 		var next exposed.Watched
 		err := k.watch(ctx, r.Key, func(v *version) bool {
 			if v.digest() == r.Cursor {
@@ -104,7 +104,7 @@ func (k *KeyLog[T]) operations() ([]exposed.Operation, error) {
 	if len(k.l.kinds) == 0 {
 		return nil, errNoKind
 	}
-	page := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
+	page := func(ctx context.Context, r exposed.Request) (any, error) {
 		order := Oldest
 		if r.Newest {
 			order = Newest
@@ -116,7 +116,7 @@ func (k *KeyLog[T]) operations() ([]exposed.Operation, error) {
 		}
 		return rows, err
 	}
-	follow := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
+	follow := func(ctx context.Context, r exposed.Request) (any, error) {
 		return k.nextEntries(ctx, r.Key, r.Cursor)
 	}
 	kind := k.l.kinds[0].d.name
@@ -163,8 +163,8 @@ func (p *PageIndex[S]) operations() ([]exposed.Operation, error) {
 		return nil, err
 	}
 	view := viewOf(kind.state)
-	page := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
-		prefix, _ := r.Value.([]any) //lint:any Sortable
+	page := func(ctx context.Context, r exposed.Request) (any, error) {
+		prefix, _ := r.Value.([]any)
 		for i := range min(len(prefix), len(p.columns)) {
 			prefix[i] = p.columns[i].converted(prefix[i])
 		}
@@ -180,7 +180,7 @@ func (p *PageIndex[S]) operations() ([]exposed.Operation, error) {
 }
 
 // converted gives an integer the type of its column, because Erlang has only one.
-func (t columnType) converted(value any) any { //lint:any Sortable
+func (t columnType) converted(value any) any {
 	n, isInteger := value.(int)
 	switch {
 	case isInteger && t.sort == "uint" && n >= 0:

@@ -34,7 +34,7 @@ func viewOf(pointer reflect.Type) stateView {
 }
 
 // of returns nil for a nil state.
-func (v stateView) of(state any) any { //lint:any the user's state, and a value that has a term
+func (v stateView) of(state any) any {
 	pointer := reflect.ValueOf(state)
 	if !pointer.IsValid() || pointer.IsNil() {
 		return nil

@@ -111,7 +111,7 @@ func (f *format) mayHaveTables() bool {
 type blocking func(func(context.Context) error) error
 
 // open returns the savedState for what a constructor has returned.
-func (f *format) open(state any, wait blocking) (savedState, error) { //lint:any the user's state
+func (f *format) open(state any, wait blocking) (savedState, error) {
 	v := reflect.ValueOf(state)
 	if !v.IsValid() {
 		return nil, unsavable(errNilState)

@@ -37,9 +37,9 @@ type index struct {
 	// id names its rows. It has the sort of value, so that changing that builds a new index.
 	id       string
 	state    reflect.Type
-	evaluate func(state any) (value string, listed bool) //lint:any of the type state
-	show     func(value string) string                   // of a unique one
-	function string                                      // likewise: see functionName
+	evaluate func(state any) (value string, listed bool)
+	show     func(value string) string // of a unique one
+	function string                    // likewise: see functionName
 	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
 	kinds []*entityKind
 }
@@ -64,7 +64,7 @@ const (
 // of returns for a state, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
-	x.evaluate = func(state any) (string, bool) { //lint:any as in index
+	x.evaluate = func(state any) (string, bool) {
 		v, listed := of(state.(S))
 		if !listed {
 			return "", false
@@ -217,7 +217,7 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 }
 
 // indexEntries evaluates the indexes on a state.
-func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err error) { //lint:any the user's state
+func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err error) {
 	for _, x := range d.indexes {
 		e := store.IndexEntry{Index: x.id}
 		if p := guard.Call(func() { e.Value, e.Listed = x.evaluate(state) }); p != nil {

@@ -128,7 +128,7 @@ func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 			p.x.id += "-"
 		}
 	}
-	p.x.evaluate = func(state any) (value string, listed bool) { //lint:any as in index
+	p.x.evaluate = func(state any) (value string, listed bool) {
 		if slices.ContainsFunc(columns, func(c Column[S]) bool { return c.filter != nil && !c.filter(state.(S)) }) {
 			return "", false
 		}
@@ -150,7 +150,7 @@ func (p *PageIndex[S]) apply(d *declaration) { p.x.addTo(d) }
 // A cursor is encrypted, so it reveals nothing, and is valid on all nodes for this index and prefix only. Any other is
 // an [ErrInvalidPage]. An entity whose columns change between two pages may be seen twice or not at all. A page ends
 // early if its states exceed 4 MiB.
-func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefix ...any) (rows []Row[S], next string, err error) { //lint:any Sortable
+func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefix ...any) (rows []Row[S], next string, err error) {
 	q := rowsQuery{Index: p.x.id, Cursor: cursor, Limit: limit}
 	r, err := readerAmong(ctx, p.x.kinds)
 	var search *indexSearch

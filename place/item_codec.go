@@ -16,7 +16,7 @@ import (
 // Deprecated: Only package workflow needs it. Store the value in a typed field of the state, or use encoding/json.
 func Encode[T any](v T) ([]byte, error) {
 	data, err := encodeItem(reflect.ValueOf(&v).Elem())
-	if stored, isError := any(&v).(*error); isError && err == nil && *stored != nil { //lint:any to test T
+	if stored, isError := any(&v).(*error); isError && err == nil && *stored != nil {
 		data = codec.WithErrorClass(data, errclass.Of(*stored))
 	}
 	return data, err
@@ -28,7 +28,7 @@ func Encode[T any](v T) ([]byte, error) {
 // Deprecated: Use it only for data that [Encode] has written. Store new values in typed fields, or use encoding/json.
 func Decode[T any](data []byte) (v T, err error) {
 	err = decodeItem(data, reflect.ValueOf(&v))
-	if stored, isError := any(&v).(*error); isError { //lint:any to test T
+	if stored, isError := any(&v).(*error); isError {
 		errclass.Set(*stored, codec.ErrorClass(data))
 	}
 	return v, err

@@ -291,7 +291,7 @@ func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
 }
 
 // encode stores the cast that p points to. One that can be encoded only with hints, such as a NaN, has no Data.
-func (n *leftNote) encode(p any) (err error) { //lint:any a pointer to a cast
+func (n *leftNote) encode(p any) (err error) {
 	n.Data, n.Exact, err = friend.Of[etf.Encoder]().MarshalExact(p)
 	if n.Exact != nil {
 		return nil
@@ -306,7 +306,7 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (ba
 	if ok && len(n.Exact) > 0 {
 		err = friend.Of[etf.Encoder]().UnmarshalExact(n.Data, n.Exact, l.Note, p.node)
 	} else if ok {
-		var term any //lint:any a term
+		var term any
 		term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits())
 		if err == nil {
 			err = etf.FromTerm(term, l.Note, p.node)

@@ -45,7 +45,7 @@ type entityID struct {
 type lateNote struct {
 	asks    func()
 	to      entityID
-	note    any //lint:any see banyan.Node.OnLateCast
+	note    any
 	carried carry.Set
 }
 
@@ -53,7 +53,7 @@ type lateNote struct {
 type lateNotes struct{ List []leftNote }
 
 // takeLate is told of all casts that found nobody.
-func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) { //lint:any see banyan.Node.OnLateCast
+func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) {
 	var id entityID
 	if a := p.placed.get(to); a != nil && a.kind != nil { // it has exited just now
 		id = entityID{a.kind.kind, a.key}

@@ -346,21 +346,21 @@ func (d *Destination[S]) stamper() turn.Stamper {
 	return (*childStamper[S])(d)
 }
 
-func (e *entityStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (e *entityStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	return stampCall(ctx, (*Entity[S])(e), query, key, deadline)
 }
 
-func (s *singleStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (s *singleStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	return stampCall(ctx, (*Single[S])(s), query, key, deadline)
 }
 
 func (d *childStamper[S]) Name() string { return d.t.Name() }
 
-func (d *childStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (d *childStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	return stampCall(ctx, (*Destination[S])(d), query, key, deadline)
 }
 
-func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	to, err := dest.locate(ctx)
 	switch {
 	case err != nil:
@@ -401,7 +401,7 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 }
 
 // markersOf calls the methods ReadOnly and Idempotent of a message. One whose method panics is neither.
-func markersOf(query any) (readOnly, idempotent bool) { //lint:any the message
+func markersOf(query any) (readOnly, idempotent bool) {
 	_ = guard.Call(func() {
 		m, ok := query.(interface{ ReadOnly() bool })
 		readOnly = ok && m.ReadOnly()
@@ -414,7 +414,7 @@ func markersOf(query any) (readOnly, idempotent bool) { //lint:any the message
 var placePath = reflect.TypeFor[stamp]().PkgPath()
 
 // ofPlace reports whether a message is one of this package that deals with repeats itself.
-func ofPlace(query any) bool { //lint:any the message
+func ofPlace(query any) bool {
 	t := reflect.TypeOf(query)
 	return t == nil || t.PkgPath() == placePath && t != reflect.TypeFor[addJob]()
 }

@@ -37,7 +37,7 @@ func (internals) WatchOnce(ctx context.Context) (_ context.Context, sent *atomic
 	return context.WithValue(ctx, sentKey{}, sent), sent
 }
 
-func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	if err := to.checkRows("place.Once"); err != nil {
 		return nil, err
 	}

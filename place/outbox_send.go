@@ -290,12 +290,12 @@ func (c *courier) logRetry(i store.Item, attempts int, cause string) {
 	}
 }
 
-func attrsOf(i store.Item) []any { //lint:any as slog takes them
+func attrsOf(i store.Item) []any {
 	if i.To == "" {
-		return []any{"id", i.ID, "from", i.From, "job", i.Name} //lint:any likewise
+		return []any{"id", i.ID, "from", i.From, "job", i.Name}
 	}
 	i = withoutStamp(i)
-	return []any{"id", i.ID, "from", i.From, "to", receiverName(i.To, i.Key), "message", i.Name} //lint:any likewise
+	return []any{"id", i.ID, "from", i.From, "to", receiverName(i.To, i.Key), "message", i.Name}
 }
 
 // bury replaces a parcel with a dead letter.

@@ -25,7 +25,7 @@ const (
 
 var unknownOutcome = []byte{outcomeUnknown}
 
-func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer to the reply
+func encodeOutcome(value any, err error) (outcome []byte) {
 	outcome = unknownOutcome
 	_ = guard.Call(func() { // a method of the value or of the error may panic
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
@@ -57,11 +57,11 @@ func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer
 }
 
 func replay(r turn.Stamped, outcome []byte) {
-	r.Set(func(value any) error { return decodeOutcome(outcome, value) }) //lint:any a pointer to the reply
+	r.Set(func(value any) error { return decodeOutcome(outcome, value) })
 }
 
 // decodeOutcome is the reverse of encodeOutcome.
-func decodeOutcome(outcome []byte, value any) (answer error) { //lint:any a pointer to the reply
+func decodeOutcome(outcome []byte, value any) (answer error) {
 	v := reflect.ValueOf(value)
 	if len(outcome) == 0 || outcome[0] == outcomeUnknown {
 		return fmt.Errorf("%w: the call has taken effect, but its reply was not stored", banyan.ErrReplyLost)

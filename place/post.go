@@ -57,7 +57,7 @@ func InTurn(ctx context.Context) bool {
 var errTurnKilled = fmt.Errorf("the turn cannot commit, because its process was %w", banyan.ErrKilled)
 
 // intercept runs the storing of a message inside the interceptor.
-func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error { //lint:any of any type
+func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error {
 	err := hooks.Intercept(ctx, false, kind, to, message, store)
 	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil && kind != "reminder" {
 		a.work().refuseTurn(err)

@@ -175,7 +175,7 @@ func expand(r store.Record, elements []store.Element) (storedState, error) {
 
 // decodedState is a state that no constructor has made.
 type decodedState struct {
-	value any //lint:any of the declaration's type
+	value any
 	saved savedState
 	// partial says that the stored data lacks a field of this build, to which a constructor may give a value.
 	partial bool
@@ -203,7 +203,7 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 	return s, nil
 }
 
-func openWithoutHistory(d *declaration, state any) (savedState, error) { //lint:any the user's state
+func openWithoutHistory(d *declaration, state any) (savedState, error) {
 	if own, ok := state.(snapshotter); ok {
 		return &snapshotState{state: own}, nil
 	}

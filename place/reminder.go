@@ -53,14 +53,14 @@ const (
 //
 // A reminder replaces any other of the same name, and a nil message cancels it. A constructor runs at every wake-up,
 // so there Remind does not postpone a stored reminder. The message's type must be registered by [RegisterReminder].
-func Remind(self *banyan.Self, name string, when time.Time, message any) error { //lint:any a message of any type
+func Remind(self *banyan.Self, name string, when time.Time, message any) error {
 	return remind(self, name, "", when, message)
 }
 
 // RemindEvery is [Remind] for a message that repeats at a fixed interval, first after one interval. Occurrences that
 // were missed during an outage are handled as one. In a constructor it keeps a stored reminder with the same interval.
 // Cancel it with Remind and a nil message.
-func RemindEvery(self *banyan.Self, name string, interval time.Duration, message any) error { //lint:any as for Remind
+func RemindEvery(self *banyan.Self, name string, interval time.Duration, message any) error {
 	if interval < minInterval {
 		return noteRemind(self, name, reflect.TypeOf(message),
 			fmt.Errorf("place: remind %q: invalid interval %v: use %v or more", name, interval, minInterval))
@@ -77,7 +77,7 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 // If both day fields are restricted, a day that matches either is due. "L" is the last day of the month, "15W" the
 // weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a skipped time
 // is due as much later as the clock has jumped. A repeated time is due once, unless the schedule is for every hour.
-func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
+func RemindCron(self *banyan.Self, name, schedule string, message any) error {
 	first, err := firstOfCron(schedule, clockOf(self).Now())
 	if err != nil {
 		return noteRemind(self, name, reflect.TypeOf(message), fmt.Errorf("place: remind %q: %w", name, err))
@@ -96,7 +96,7 @@ func firstOfCron(schedule string, now time.Time) (time.Time, error) {
 	return first, nil
 }
 
-func remind(self *banyan.Self, name, spec string, when time.Time, message any) (err error) { //lint:any as for Remind
+func remind(self *banyan.Self, name, spec string, when time.Time, message any) (err error) {
 	defer func() { err = noteRemind(self, name, reflect.TypeOf(message), err) }()
 	if carry.Users.Load() == 0 || message == nil {
 		return setReminder(self, self, name, spec, when, message)
@@ -114,7 +114,7 @@ func titleOf(self *banyan.Self) string {
 	return ""
 }
 
-func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when time.Time, message any) error { //lint:any as for Remind
+func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when time.Time, message any) error {
 	fail := func(err error) error { return fmt.Errorf("place: remind %q: %w", name, err) }
 	if a := activationOf(self); a == nil || a.key == "" || !a.d.saving.gated() {
 		return fail(ErrNoReminders)

@@ -164,7 +164,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	a.mu.Lock()
 	history := a.backoffs.of(r)
 	a.mu.Unlock()
-	var handle func(any, *banyan.Self) error //lint:any the state
+	var handle func(any, *banyan.Self) error
 	var err error
 	if history.givenUp == nil {
 		switch proceed, failed := s.noteAttempt(r); {
@@ -191,9 +191,9 @@ func (s *reminderSet) fire(tick uint64) error {
 		err = RetryAfter(err, time.Second)
 	}
 	if second {
-		handle, err = func(any, *banyan.Self) error { return nil }, nil //lint:any the state
+		handle, err = func(any, *banyan.Self) error { return nil }, nil
 	} else if history.givenUp != nil {
-		handle, err = func(any, *banyan.Self) error { s.bury(r, next, history); return nil }, nil //lint:any the state
+		handle, err = func(any, *banyan.Self) error { s.bury(r, next, history); return nil }, nil
 		receipts = nil
 	}
 	a.mu.Lock()

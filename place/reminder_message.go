@@ -24,7 +24,7 @@ type reminderType struct {
 	name    string
 	message reflect.Type
 	state   reflect.Type
-	cast    func(message reflect.Value, state any, self *banyan.Self) error //lint:any the entity's state
+	cast    func(message reflect.Value, state any, self *banyan.Self) error
 }
 
 var reminderTypes struct {
@@ -64,7 +64,7 @@ func castType[S any](stored string) *reminderType {
 	return &reminderType{name: stored, message: reflect.TypeOf(l.Note).Elem(), state: reflect.TypeFor[S](), cast: castTo[S]}
 }
 
-func castTo[S any](m reflect.Value, state any, self *banyan.Self) error { //lint:any see reminderType
+func castTo[S any](m reflect.Value, state any, self *banyan.Self) error {
 	return m.Interface().(banyan.Note[S]).Cast(state.(S), self)
 }
 
@@ -152,7 +152,7 @@ func asCodecError(err error) error {
 }
 
 // decodeReminder returns the handler of a stored reminder.
-func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.Self) error, error) { //lint:any see reminderType
+func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.Self) error, error) {
 	t := findReminder(func(t *reminderType) bool { return t.name == r.Message && f.d.state.AssignableTo(t.state) })
 	if t == nil {
 		t = f.d.castType(r.Message)
@@ -167,7 +167,7 @@ func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.
 	} else {
 		err = codec.UnmarshalTermWhole(r.Data, message)
 	}
-	return func(state any, self *banyan.Self) error { //lint:any likewise
+	return func(state any, self *banyan.Self) error {
 		if carry.Users.Load() == 0 {
 			return t.cast(message.Elem(), state, self)
 		}

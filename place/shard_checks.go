@@ -79,13 +79,13 @@ func (q *checkQueue) Swap(i, j int) {
 	list[j].checkIndex = int32(j + 1)
 }
 
-func (q *checkQueue) Push(x any) { //lint:any of package heap
+func (q *checkQueue) Push(x any) {
 	e := x.(*entity)
 	q.entities = append(q.entities, e)
 	e.checkIndex = int32(len(q.entities))
 }
 
-func (q *checkQueue) Pop() any { //lint:any of package heap
+func (q *checkQueue) Pop() any {
 	last := len(q.entities) - 1
 	e := q.entities[last]
 	q.entities[last] = nil

@@ -324,9 +324,9 @@ type wakeQueue []store.Wake
 func (q wakeQueue) Len() int           { return len(q) }
 func (q wakeQueue) Less(i, j int) bool { return q[i].At < q[j].At }
 func (q wakeQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
-func (q *wakeQueue) Push(x any)        { *q = append(*q, x.(store.Wake)) } //lint:any of heap.Interface
+func (q *wakeQueue) Push(x any)        { *q = append(*q, x.(store.Wake)) }
 
-func (q *wakeQueue) Pop() any { //lint:any of heap.Interface
+func (q *wakeQueue) Pop() any {
 	last := (*q)[len(*q)-1]
 	*q = (*q)[:len(*q)-1]
 	return last

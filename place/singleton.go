@@ -44,7 +44,7 @@ var _ banyan.Via[int] = (*Single[int])(nil)
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
-	s.d.dest = func(string) any { return s } //lint:any see declaration
+	s.d.dest = func(string) any { return s }
 	s.d.resolve = func(ctx context.Context, _ string) (banyan.PID, error) {
 		return banyan.Call(ctx, s, pidQuery[S]{})
 	}
@@ -137,7 +137,7 @@ func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 // the place; on this one it ends with the process.
 type nodeRef struct {
 	node  banyan.Atom
-	trial any //lint:any a trial of the declaration's type
+	trial any
 }
 
 // trial is a message on its way to a process. All messages to it share one.

@@ -22,7 +22,7 @@ import (
 //		}
 //		return err
 //	}
-func ReadFields(data []byte, old any) error { //lint:any of the user's type
+func ReadFields(data []byte, old any) error {
 	t, err := codec.StateType(reflect.TypeOf(old))
 	if v := reflect.ValueOf(old); err == nil && v.IsNil() {
 		err = errNilState

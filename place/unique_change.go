@@ -158,7 +158,7 @@ func (l *localKind) sample(ctx context.Context, visit func(store.Stored)) error 
 }
 
 // changedFunction returns a unique index that gives another result for the state of r than r has stored, or nil.
-func (d *declaration) changedFunction(state any, r store.Record) *index { //lint:any the user's state
+func (d *declaration) changedFunction(state any, r store.Record) *index {
 	stored := func(x *index) bool { return x.unique() && r.Evaluated([]string{x.id}) }
 	if !slices.ContainsFunc(d.indexes, stored) {
 		return nil

@@ -151,7 +151,7 @@ func (s *stateSource) close() {}
 
 // version is a published state, or the error that ends the subscription.
 type version struct {
-	state  any           //lint:any of the declaration's type, or a *logs.Window; nil if nothing is stored
+	state  any           // of the declaration's type, or a *logs.Window; nil if nothing is stored
 	digest func() string // of the stored state; nil for a log
 	err    error
 }

@@ -182,7 +182,7 @@ func (b *broker) await(ctx context.Context, pending func(*peer) bool) error {
 }
 
 // Info tracks connections and the brokers of other nodes.
-func (b *broker) Info(self *banyan.Self, m any) error { //lint:any banyan.InfoHandler
+func (b *broker) Info(self *banyan.Self, m any) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch m := m.(type) {
@@ -200,7 +200,7 @@ func (b *broker) Info(self *banyan.Self, m any) error { //lint:any banyan.InfoHa
 }
 
 // Inspect implements banyan.Inspector.
-func (b *broker) Inspect() any { //lint:any banyan.Inspector
+func (b *broker) Inspect() any {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	queued := 0

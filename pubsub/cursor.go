@@ -29,7 +29,7 @@ type record struct {
 }
 
 type sharedMessage struct {
-	message any //lint:any a pointer to the subscriber's type
+	message any
 }
 
 func (t *topic) append(p payload) {

@@ -166,7 +166,7 @@ func (br *bridge) elixirMembers(self *banyan.Self) []banyan.PID {
 }
 
 // join joins a group if it belongs to the pool of this PubSub.
-func (br *bridge) join(self *banyan.Self, group any) error { //lint:any a term
+func (br *bridge) join(self *banyan.Self, group any) error {
 	name, _ := group.(banyan.Atom)
 	if name != br.adapter() {
 		suffix, ok := strings.CutPrefix(string(name), string(br.adapter())+"_")
@@ -184,7 +184,7 @@ func (br *bridge) join(self *banyan.Self, group any) error { //lint:any a term
 }
 
 // Info takes broadcasts, and the events of the scope.
-func (br *bridge) Info(self *banyan.Self, m any) (err error) { //lint:any banyan.InfoHandler
+func (br *bridge) Info(self *banyan.Self, m any) (err error) {
 	switch m := m.(type) {
 	case etf.Tuple:
 		if len(m) == 4 && etf.Equal(m[0], forwardToLocal) {
@@ -202,7 +202,7 @@ func (br *bridge) Info(self *banyan.Self, m any) (err error) { //lint:any banyan
 	return nil
 }
 
-func (br *bridge) receive(k key, message any) { //lint:any a term
+func (br *bridge) receive(k key, message any) {
 	b := br.broker
 	b.mu.Lock()
 	t := b.topics[k]
@@ -257,4 +257,4 @@ type drained struct{}
 func (drained) Call(*bridgeSender, *banyan.Self) (struct{}, error) { return struct{}{}, nil }
 
 // Inspect implements banyan.Inspector.
-func (br *bridge) Inspect() any { return map[string]int{"groups": len(br.joined)} } //lint:any banyan.Inspector
+func (br *bridge) Inspect() any { return map[string]int{"groups": len(br.joined)} }

@@ -249,7 +249,7 @@ type (
 )
 
 // Info handles the timers, the exit of the process, and the signal of end.
-func (c *connection) Info(self *banyan.Self, m any) error { //lint:any of banyan.Informer
+func (c *connection) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case banyan.Exit:
 		c.ending.Do(func() { c.cause = m.Reason })
@@ -325,7 +325,7 @@ func (c *connection) checkAfter(keeper *banyan.Self, d time.Duration, m check) {
 }
 
 // Inspect implements banyan.Inspector. Other goroutines use the remaining fields.
-func (c *connection) Inspect() any { return c.keys.nameOf(c.key) } //lint:any of banyan.Inspector
+func (c *connection) Inspect() any { return c.keys.nameOf(c.key) }
 
 // yield asks a keeper to give its key to a connection that has been open for Age. It replies only to refuse.
 type yield struct{ Age time.Duration }

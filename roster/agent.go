@@ -127,7 +127,7 @@ func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 }
 
 // Info handles timers, exits and changes of the membership.
-func (a *agent) Info(_ *banyan.Self, m any) error { //lint:any required by banyan.InfoHandler
+func (a *agent) Info(_ *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case flushNow:
 		a.flush()

@@ -55,7 +55,7 @@ func (t target) find(ctx context.Context, a banyan.Attempt) (*directory, banyan.
 }
 
 // dest is a banyan.Via, so a message that a stopping process did not get goes to its successor.
-type dest[S any] struct{ target } //lint:any the state of any server
+type dest[S any] struct{ target }
 
 func (d dest[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	t, err := d.Try(ctx, banyan.Attempt{})
@@ -77,7 +77,7 @@ func (d dest[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], er
 	return &trial[S]{dir, d.key, ref}, nil
 }
 
-type trial[S any] struct { //lint:any the state of any server
+type trial[S any] struct {
 	dir *directory
 	key string
 	ref banyan.Ref[S]

@@ -88,7 +88,7 @@ func (h *history) run() {
 	}
 }
 
-func pick[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] } //lint:any a choice
+func pick[T any](r *rand.Rand, list []T) T { return list[r.IntN(len(list))] }
 
 func (h *history) anyNode() string { return pick(h.r, h.names()) }
 func (h *history) anyKey() string  { return pick(h.r, slices.Sorted(maps.Keys(h.fates))) }

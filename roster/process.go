@@ -224,7 +224,7 @@ func (a *agent) interrupt(c *child, late bool) (done bool) {
 }
 
 // retire stops a process after the messages that are queued, and after the replies that it has deferred.
-type retire[S any] struct{} //lint:any the state of any server
+type retire[S any] struct{}
 
 // Cast stops the process, or tries again later.
 func (m retire[S]) Cast(_ S, self *banyan.Self) error {

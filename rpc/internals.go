@@ -33,7 +33,7 @@ func (internals) KeepRunning(s *Server, n *banyan.Node) error {
 
 // gate decides about a call. It returns a reason, which the caller gets as an error, or else a function to call
 // afterwards.
-type gate = func(registered bool) (leave func(), reason any) //lint:any a term
+type gate = func(registered bool) (leave func(), reason any)
 
 // SetGate passes all calls through g, except those of the functions that are registered now. Call it before s starts.
 func (internals) SetGate(s *Server, g gate) {
@@ -48,7 +48,7 @@ func (internals) SetGate(s *Server, g gate) {
 
 // Invoke calls a function in the process of req, which the caller kills at the deadline of ctx. It returns the result
 // as it is. invalid says that the function has not been called: it does not exist, or an argument does not fit.
-func (internals) Invoke(ctx context.Context, s *Server, req Request) (value any, invalid bool, err error) { //lint:any its result
+func (internals) Invoke(ctx context.Context, s *Server, req Request) (value any, invalid bool, err error) {
 	f, registered := s.find(req.key())
 	if !registered {
 		return nil, true, fmt.Errorf("the service has no function %.200s: register it with Service.RPC", req.key())

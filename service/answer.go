@@ -40,7 +40,7 @@ type Problem struct {
 //
 //	total, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
 //	service.Answer(w, total, err)
-func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON can have
+func Answer(w http.ResponseWriter, value any, err error) {
 	if err != nil {
 		writeProblem(w, responseTo(w, err), err)
 		return
@@ -57,7 +57,7 @@ func writeProblem(w http.ResponseWriter, o outcome.Outcome, err error) {
 	writeJSON(w, o.Status, Problem{Error: o.Text, Maybe: o.Maybe, Code: o.Code})
 }
 
-func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JSON can have
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
 	out.SetEscapeHTML(false) // it is no page

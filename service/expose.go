@@ -26,7 +26,7 @@ import (
 //
 // Kinds, job types and workflows need not be passed to [Main] as well. Calls and casts need no Expose: they reach every
 // kind and singleton, with the messages that are registered for it.
-func Expose(declarations ...any) Option { //lint:any one of the above
+func Expose(declarations ...any) Option {
 	return option(func(p *parts) { p.exposing = append(p.exposing, declarations...) })
 }
 
@@ -52,7 +52,7 @@ func (p *parts) expose() error {
 	return nil
 }
 
-func operationsOf(declaration any) ([]exposed.Operation, error) { //lint:any see Expose
+func operationsOf(declaration any) ([]exposed.Operation, error) {
 	operations, err := placeHooks.Operations(declaration)
 	if err != nil {
 		return nil, err

@@ -59,7 +59,7 @@ func (internals) StartScope(node *banyan.Node) error { return startScope(node, p
 type parsedParts = servicehook.Parts[*Service, place.Placed, banyan.Option]
 
 // Parse parses the arguments of Main for package servicetest.
-func (internals) Parse(list []any) (parsedParts, error) { //lint:any place.Placed or Option
+func (internals) Parse(list []any) (parsedParts, error) {
 	var p parts
 	err := p.add(list)
 	var provided []dependencyKey

@@ -29,7 +29,7 @@ type Embedded struct {
 //
 // The settings come from args and the environment, and parts are those of [Main]. ctx limits only the start, which in a
 // new cluster waits for the other nodes. Unlike [Run], Open handles no signals and does not notify systemd.
-func Open(ctx context.Context, name string, args []string, parts ...any) (*Embedded, error) { //lint:any see Main
+func Open(ctx context.Context, name string, args []string, parts ...any) (*Embedded, error) {
 	life, stop := context.WithCancel(context.WithoutCancel(ctx))
 	e, running := &Embedded{stop: stop, done: make(chan struct{})}, make(chan *Service, 1)
 	go func() { // exits when the node has stopped

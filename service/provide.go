@@ -35,7 +35,7 @@ func Provide[T any](f func(context.Context, *Service) (T, error)) Option {
 		if err != nil {
 			return fmt.Errorf("provide %v: %w", key, err)
 		}
-		if c, ok := any(value).(io.Closer); ok { //lint:any T may be any type
+		if c, ok := any(value).(io.Closer); ok {
 			in.stops = append(in.stops, func() error {
 				if err := c.Close(); err != nil {
 					return fmt.Errorf("close %v: %w", key, err)

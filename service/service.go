@@ -78,7 +78,7 @@ type parts struct {
 	node    []banyan.Option
 	signals []os.Signal
 
-	exposing []any //lint:any the arguments of Expose
+	exposing []any
 	exposed  map[exposed.ID]exposed.Operation
 
 	middleware func(*Service, http.Handler) http.Handler // of otel.Tracing, or nil
@@ -138,7 +138,7 @@ func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes
 // Main runs a service until it is signaled to stop, and then exits the program. parts are declarations, such as those
 // of place.Entities, place.Jobs and workflow.Define, and [Option] values. To repair a damaged database file, Main
 // restarts the program.
-func Main(name string, parts ...any) { //lint:any place.Placed or Option
+func Main(name string, parts ...any) {
 	p := standalone()
 	p.ownsProgram = true
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // losing the reader of the log must not kill the node
@@ -170,11 +170,11 @@ func status(err error, out io.Writer) int {
 
 // Run is Main with a context that ends the service, and the arguments of the command line. It returns when the node has
 // drained and stopped. If the error wraps [db.ErrDamaged], the next run repairs the database from the other nodes.
-func Run(ctx context.Context, name string, args []string, list ...any) error { //lint:any place.Placed or Option
+func Run(ctx context.Context, name string, args []string, list ...any) error {
 	return launch(ctx, name, args, list, standalone())
 }
 
-func launch(ctx context.Context, name string, args []string, list []any, p parts) error { //lint:any see Run
+func launch(ctx context.Context, name string, args []string, list []any, p parts) error {
 	if err := p.add(list); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -209,7 +209,7 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 }
 
 // add applies the arguments of Main.
-func (p *parts) add(list []any) error { //lint:any place.Placed or Option
+func (p *parts) add(list []any) error {
 	for _, x := range list {
 		switch x := x.(type) {
 		case place.Placed:

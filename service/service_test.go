@@ -327,14 +327,14 @@ func TestAnswer(t *testing.T) {
 
 type job struct{ Pages int } // not registered
 
-type printer struct{ Queue []any } //lint:any what it holds must be registered
+type printer struct{ Queue []any }
 
 // An entity whose state cannot be saved is a mistake in the program: who repeats the request gets no further.
 func TestStateThatCannotBeSaved(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	printers := place.Entities("printer", func(context.Context, *banyan.Self) (*printer, error) {
-		return &printer{[]any{job{}}}, nil //lint:any see printer
+		return &printer{[]any{job{}}}, nil
 	}, place.Saved(), place.Shards(4))
 	done := errors.New("done")
 	err := Run(t.Context(), "unsaved", alone(t), printers, Start(func(ctx context.Context, _ *Service) error {

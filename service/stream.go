@@ -64,7 +64,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 					}
 				}
 				var id string
-				if entry, ok := any(state).(interface{ LogCursor() string }); ok && err == nil { //lint:any to ask a type parameter
+				if entry, ok := any(state).(interface{ LogCursor() string }); ok && err == nil {
 					id = entry.LogCursor()
 				} else {
 					id = fmt.Sprintf("%.8x", sha256.Sum256(data))

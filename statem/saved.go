@@ -39,7 +39,7 @@ type openTurn[St comparable] struct {
 var _ turn.Machine[banyan.Message] = (*engine[int])(nil)
 
 // Attach implements turn.Machine.
-func (e *engine[St]) Attach(host turn.MachineHost[banyan.Message], state any) bool { //lint:any the user's state
+func (e *engine[St]) Attach(host turn.MachineHost[banyan.Message], state any) bool {
 	e.bind(state)
 	e.saving = &saving[St]{host: host, opening: e.said}
 	e.said = said[St, banyan.Message]{}

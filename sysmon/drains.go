@@ -22,7 +22,7 @@ type drains struct {
 type drainListener struct{ of *drains }
 
 // Info records an announcement.
-func (l *drainListener) Info(_ *banyan.Self, m any) error { //lint:any the runtime's messages
+func (l *drainListener) Info(_ *banyan.Self, m any) error {
 	if said, ok := m.(banyan.NodeDraining); ok {
 		l.of.mu.Lock()
 		defer l.of.mu.Unlock()

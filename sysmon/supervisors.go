@@ -67,7 +67,7 @@ func (m watch) Cast(w *watcher, self *banyan.Self) error {
 }
 
 // Info notes a supervisor that gave up, or soon may.
-func (w *watcher) Info(_ *banyan.Self, m any) error { //lint:any the runtime's messages
+func (w *watcher) Info(_ *banyan.Self, m any) error {
 	if near, ok := m.(nearIntensity); ok {
 		w.of.note(near)
 	}

@@ -87,7 +87,7 @@ func TestSenderLogsTypesThatChange(t *testing.T) {
 		to := banyantest.NewProbe(t, c.Node("a@sim")).PID()
 		ctx := c.Node("b@sim").Context(t.Context())
 		// The first is sent before the peer has said that it is a Banyan node.
-		for _, m := range []any{"first", "again", recordStop{}, structPing{}, &structPing{}, 1, 2.5, etf.List{}} { //lint:any messages
+		for _, m := range []any{"first", "again", recordStop{}, structPing{}, &structPing{}, 1, 2.5, etf.List{}} {
 			if err := banyan.Send(ctx, to, m); err != nil {
 				t.Fatal(err)
 			}
@@ -104,14 +104,14 @@ func TestSenderLogsTypesThatChange(t *testing.T) {
 
 func TestSpawnFuncNeedsNoTransport(t *testing.T) {
 	n := banyantest.Node(t)
-	n.Export("m", "f", 1, func(_ *banyan.Self, args []any) error { //lint:any terms
+	n.Export("m", "f", 1, func(_ *banyan.Self, args []any) error {
 		return banyan.Shutdown(errors.New(string(args[0].([]byte))))
 	})
 	reasons := make(chan error, 2)
 	_, err := banyan.Go(n, func(self *banyan.Self) error {
 		defer close(reasons)
 		for _, function := range []banyan.Atom{"f", "missing"} {
-			if _, err := banyan.SpawnFunc(self, n.Name(), "m", function, []any{"done"}, banyan.Monitored(new(banyan.Reference))); err != nil { //lint:any terms
+			if _, err := banyan.SpawnFunc(self, n.Name(), "m", function, []any{"done"}, banyan.Monitored(new(banyan.Reference))); err != nil {
 				return err
 			}
 			down, _ := banyan.ReceiveOf[banyan.Down](self, self)

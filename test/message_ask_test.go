@@ -45,7 +45,7 @@ func TestAskIsTheSameOnEveryNode(t *testing.T) {
 		to := banyan.At[banyan.Foreign]("store", sim.Node("a@sim").Name())
 		results := func(from string) (out []string) {
 			ctx := sim.Node(from).Context(t.Context())
-			note := func(v any, err error) { //lint:any a reply
+			note := func(v any, err error) {
 				out = append(out, fmt.Sprintf("%v failed=%t unknown=%t undelivered=%t", v, err != nil,
 					errors.Is(err, banyan.ErrNotUnderstood), errors.Is(err, banyan.ErrNotDelivered)))
 			}
@@ -53,7 +53,7 @@ func TestAskIsTheSameOnEveryNode(t *testing.T) {
 			add := etf.Atom("asked_add")
 			for _, term := range (etf.List{etf.Tuple{add, "tea"}, askedAdd{"cup"}, etf.Tuple{add, ""}, etf.Tuple{add, 7}, add}) {
 				note(banyan.Call(ctx, to, banyan.Ask[askedList]{Term: term}))
-				note(banyan.Call(ctx, to, banyan.Ask[any]{Term: term})) //lint:any the raw reply
+				note(banyan.Call(ctx, to, banyan.Ask[any]{Term: term}))
 				note(banyan.Call(ctx, to, banyan.Ask[int]{Term: term}))
 			}
 			return out

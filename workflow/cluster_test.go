@@ -19,7 +19,7 @@ func runCluster(t *testing.T, nodes int, f func(*servicetest.Cluster), placed ..
 }
 
 // runService is servicetest.RunService with few shards.
-func runService(t *testing.T, nodes int, f func(*servicetest.Cluster), parts ...any) { //lint:any as RunService
+func runService(t *testing.T, nodes int, f func(*servicetest.Cluster), parts ...any) {
 	t.Helper()
 	servicetest.RunService(t, nodes, f, append(parts, servicetest.FewShards())...)
 }

@@ -108,7 +108,7 @@ func (e entry) details() stepDetails {
 
 // Inspect implements banyan.Inspector. It omits the values, because a role that may not read stored states can inspect
 // a process.
-func (s *state) Inspect() any { //lint:any banyan.Inspector
+func (s *state) Inspect() any {
 	return map[string]string{
 		"status":    string(s.Status),
 		"executing": strconv.FormatBool(s.Executing),

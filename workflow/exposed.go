@@ -18,7 +18,7 @@ type internals struct{}
 type grant = friend.Grant[internals]
 
 // Operations returns what a workflow or a signal offers. For any other value it returns nil.
-func (internals) Operations(declaration any) []exposed.Operation { //lint:any an argument of service.Expose
+func (internals) Operations(declaration any) []exposed.Operation {
 	if d, ok := declaration.(interface{ operations() []exposed.Operation }); ok {
 		return d.operations()
 	}
@@ -26,13 +26,13 @@ func (internals) Operations(declaration any) []exposed.Operation { //lint:any an
 }
 
 func (w *Workflow[I, O]) operations() []exposed.Operation {
-	start := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
+	start := func(ctx context.Context, r exposed.Request) (any, error) {
 		return nil, w.Start(ctx, r.Key, *r.Value.(*I))
 	}
-	cancel := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
+	cancel := func(ctx context.Context, r exposed.Request) (any, error) {
 		return nil, w.Of(r.Key).Cancel(ctx)
 	}
-	await := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
+	await := func(ctx context.Context, r exposed.Request) (any, error) {
 		run := w.Of(r.Key)
 		if err := run.check(); err != nil {
 			return nil, err
@@ -55,7 +55,7 @@ func (w *Workflow[I, O]) operations() []exposed.Operation {
 }
 
 func (s Signal[T]) operations() []exposed.Operation {
-	send := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any as in Operation
+	send := func(ctx context.Context, r exposed.Request) (any, error) {
 		run := Ref{Workflow: r.Name, ID: r.Key}
 		if r.Once == "" {
 			return nil, s.Send(ctx, run, *r.Value.(*T))

@@ -93,13 +93,13 @@ func (r *Run) suspend() {
 }
 
 // park ends all branches for something that only an operator can decide.
-func (r *Run) park(format string, args ...any) { //lint:any as fmt.Sprintf
+func (r *Run) park(format string, args ...any) {
 	r.x.noteProblem(fmt.Sprintf(format, args...), false)
 	r.stop()
 }
 
 // fault ends all branches for a mistake in the function, or a value that it cannot use.
-func (r *Run) fault(format string, args ...any) { //lint:any as fmt.Sprintf
+func (r *Run) fault(format string, args ...any) {
 	r.noteFault(fmt.Sprintf(format, args...))
 	r.stop()
 }

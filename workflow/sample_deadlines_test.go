@@ -58,5 +58,5 @@ func TestStoredDeadlinesExpire(t *testing.T) {
 			infoWithStatus(t, c, flow.Of(id), workflow.Completed)
 			expectResult(t, ctx, flow, id, want, nil)
 		}
-	}, []any{flow}) //lint:any as RunService
+	}, []any{flow})
 }

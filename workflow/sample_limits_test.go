@@ -92,5 +92,5 @@ func TestStoredLimitsContinue(t *testing.T) {
 			}
 			cancel()
 		}
-	}, []any{flow, diaries}) //lint:any as RunService
+	}, []any{flow, diaries})
 }

@@ -27,7 +27,7 @@ import (
 //
 // If the server rejects the statement, the turn fails with an error for [ServerError], and the process restarts from
 // its stored state. docs/postgres-tables.md is the guide.
-func Exec(self *banyan.Self, sql string, args ...any) error { //lint:any as pgx takes them
+func Exec(self *banyan.Self, sql string, args ...any) error {
 	var r usersql.Request
 	stubbed, hasStub := stubs.Load(self.Node())
 	server, _ := seam.SQLEngine(self).(*engine.Engine)
@@ -63,7 +63,7 @@ func ServerError(err error) *pgconn.PgError {
 // refuses whatever its tables are, and otherwise calls exec, also in a turn that later fails or runs again. An error of
 // exec fails the turn, and as with a server, Exec does not return it. Return a *pgconn.PgError to imitate the server.
 // exec must be safe for concurrent use.
-func Stub(exec func(sql string, args []any) error) service.Option { //lint:any those of Exec
+func Stub(exec func(sql string, args []any) error) service.Option {
 	return service.Provide(func(_ context.Context, s *service.Service) (stub, error) {
 		st := stub{s.Node, exec}
 		stubs.Store(s.Node, st)
@@ -75,7 +75,7 @@ var stubs sync.Map // *banyan.Node to stub
 
 type stub struct {
 	node *banyan.Node
-	exec func(string, []any) error //lint:any those of Exec
+	exec func(string, []any) error
 }
 
 func (s stub) Close() error {

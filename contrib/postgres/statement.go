@@ -33,10 +33,10 @@ var textTypes = []uint32{pgtype.TextOID, pgtype.VarcharOID, pgtype.BPCharOID,
 	pgtype.TextArrayOID, pgtype.VarcharArrayOID, pgtype.BPCharArrayOID}
 
 // typeMaps has values of *pgtype.Map, which is not safe for concurrent use.
-var typeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }} //lint:any as sync.Pool
+var typeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }}
 
 // checkStatement refuses what cannot be part of a turn.
-func checkStatement(sql string, args []any) error { //lint:any as pgx takes them
+func checkStatement(sql string, args []any) error {
 	invalid := seam.ProgramError
 	switch {
 	case !dataStatement.MatchString(skipComments(sql)):
@@ -56,7 +56,7 @@ func checkStatement(sql string, args []any) error { //lint:any as pgx takes them
 }
 
 // typedStatement encodes the arguments as pgx does, for the types that the server describes.
-func typedStatement(server *engine.Engine, sql string, args []any) (external.Statement, error) { //lint:any as pgx takes them
+func typedStatement(server *engine.Engine, sql string, args []any) (external.Statement, error) {
 	s := external.Statement{SQL: sql}
 	if len(args) == 0 {
 		return s, nil
@@ -87,7 +87,7 @@ func typedStatement(server *engine.Engine, sql string, args []any) (external.Sta
 }
 
 // untypedStatement encodes the arguments without a server. It takes each value that suits some column.
-func untypedStatement(sql string, args []any) (external.Statement, error) { //lint:any as pgx takes them
+func untypedStatement(sql string, args []any) (external.Statement, error) {
 	s := external.Statement{SQL: sql}
 	types := typeMaps.Get().(*pgtype.Map)
 	defer typeMaps.Put(types)
@@ -105,14 +105,14 @@ func untypedStatement(sql string, args []any) (external.Statement, error) { //li
 }
 
 // errArgument leaves out the error of pgx, which quotes the value.
-func errArgument(index int, arg any) error { //lint:any as pgx takes it
+func errArgument(index int, arg any) error {
 	return seam.ProgramError(fmt.Errorf("argument $%d of type %T cannot be encoded for its parameter: pass a value that "+
 		"pgx takes for that type, or a valid driver.Valuer", index+1, arg))
 }
 
-func encodeAs(types *pgtype.Map, oid uint32, arg any) (external.Param, error) { //lint:any as pgx takes it
+func encodeAs(types *pgtype.Map, oid uint32, arg any) (external.Param, error) {
 	var b pgx.ExtendedQueryBuilder
-	if err := b.Build(types, &pgconn.StatementDescription{ParamOIDs: []uint32{oid}}, []any{arg}); err != nil { //lint:any as pgx
+	if err := b.Build(types, &pgconn.StatementDescription{ParamOIDs: []uint32{oid}}, []any{arg}); err != nil {
 		return external.Param{}, err
 	}
 	if b.ParamFormats[0] == pgtype.TextFormatCode { // the server infers the type again, which a migration may have changed
@@ -122,13 +122,13 @@ func encodeAs(types *pgtype.Map, oid uint32, arg any) (external.Param, error) { 
 }
 
 // encodeAsText leaves it to the server to parse an argument.
-func encodeAsText(types *pgtype.Map, arg any) (external.Param, error) { //lint:any as pgx takes it
+func encodeAsText(types *pgtype.Map, arg any) (external.Param, error) {
 	text, err := types.Encode(0, pgtype.TextFormatCode, asText(arg), []byte{})
 	return external.Param{Value: text}, err
 }
 
 // asText gives values the text that earlier releases have sent.
-func asText(arg any) any { //lint:any as pgx takes it
+func asText(arg any) any {
 	const layout = "2006-01-02 15:04:05.999999Z07:00:00"
 	switch v := arg.(type) {
 	case json.RawMessage:

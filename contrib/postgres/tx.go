@@ -32,7 +32,7 @@ func withTx(ctx context.Context, tx pgx.Tx) context.Context {
 		if tx == nil {
 			return errors.New("the transaction is nil")
 		}
-		args := append([]any{pgx.QueryExecModeExec}, insert.Args...) //lint:any as pgx takes them
+		args := append([]any{pgx.QueryExecModeExec}, insert.Args...)
 		switch tag, err := tx.Exec(ctx, insert.SQL, args...); {
 		case err != nil:
 			return fmt.Errorf("insert into the service's tables: %w", err)

@@ -119,7 +119,7 @@ func (b *browser) receive(f frame) {
 }
 
 // post sends a command until it is decided, and returns the body of the response.
-func (b *browser) post(path string, command any, status int) string { //lint:any of any command
+func (b *browser) post(path string, command any, status int) string {
 	b.t.Helper()
 	body, _ := json.Marshal(command) // strings cannot fail
 	b.posts++

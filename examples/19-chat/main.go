@@ -13,7 +13,7 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-var parts = []any{users, rooms, answers, purges, moderation, service.Provide(newModel), service.HTTP(routes)} //lint:any as Main takes them
+var parts = []any{users, rooms, answers, purges, moderation, service.Provide(newModel), service.HTTP(routes)}
 
 func main() { service.Main("chat", parts...) }
 

@@ -17,7 +17,7 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-var parts = []any{conversations, tenants, tasks, audits, //lint:any the arguments of service.Main
+var parts = []any{conversations, tenants, tasks, audits,
 	service.Provide(newModel), service.Provide(newTools), service.HTTP(routes)}
 
 func main() { service.Main("agents", parts...) }

@@ -29,7 +29,7 @@ type world struct {
 	t *testing.T
 }
 
-func (w *world) parts() []any { //lint:any the arguments of service.Main
+func (w *world) parts() []any {
 	tools := func(ctx context.Context, key string, call ToolCall) (string, error) { return w.runTool(ctx, key, call) }
 	return append(slices.Clone(parts), servicetest.FewShards(),
 		service.Provide(func(context.Context, *service.Service) (Model, error) { return w, nil }),

@@ -76,7 +76,7 @@ func (t *Trail) Begin(by Actor, a Action) *Pending {
 }
 
 // End records the result. It does not block.
-func (p *Pending) End(reply any, err error) Receipt { //lint:any the reply of any call
+func (p *Pending) End(reply any, err error) Receipt {
 	if p == nil {
 		return nil
 	}

@@ -34,7 +34,6 @@ var ErrUnregistered = errors.New("is not registered")
 // ErrUnknownType is the error of a stored interface whose type only another build has.
 var ErrUnknownType = errors.New("this build has not registered")
 
-//lint:any the types of JSON's values
 var (
 	anyType    = reflect.TypeFor[any]()
 	listType   = reflect.SliceOf(anyType)

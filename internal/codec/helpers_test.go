@@ -67,7 +67,7 @@ func (d *disk) apply(c Capture) {
 }
 
 // start loads what d has into ptr.
-func (d *disk) start(ptr any, dropped []string, earlier ...Schema) (*Tracker, error) { //lint:any a state
+func (d *disk) start(ptr any, dropped []string, earlier ...Schema) (*Tracker, error) {
 	typ, err := StateType(reflect.TypeOf(ptr))
 	if err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (d *disk) start(ptr any, dropped []string, earlier ...Schema) (*Tracker, er
 	return tr, tr.Begin()
 }
 
-func (d *disk) open(t *testing.T, ptr any, dropped ...string) *Tracker { //lint:any a state
+func (d *disk) open(t *testing.T, ptr any, dropped ...string) *Tracker {
 	t.Helper()
 	tr, err := d.start(ptr, dropped)
 	if err != nil {
@@ -98,7 +98,7 @@ func (d *disk) open(t *testing.T, ptr any, dropped ...string) *Tracker { //lint:
 	return tr
 }
 
-func stored(t *testing.T, ptr any) *disk { //lint:any a state
+func stored(t *testing.T, ptr any) *disk {
 	t.Helper()
 	d := &disk{}
 	d.save(t, d.open(t, ptr), unlimited)

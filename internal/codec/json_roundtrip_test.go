@@ -21,7 +21,7 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
-type dyn = any //lint:any the values under test
+type dyn = any
 
 // shade is an enum whose text covers only some values.
 type shade int

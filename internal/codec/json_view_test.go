@@ -21,7 +21,7 @@ func TestView(t *testing.T) {
 		{reflect.ValueOf(&pair{[]byte("12"), &raw}), `{"B":"3132","R":{"a":1}}`},
 		{reflect.ValueOf(&[]json.RawMessage{raw, nil, []byte("{")}), `[{"a":1},null,"7b"]`},
 		{reflect.ValueOf(&map[[1]byte]json.RawMessage{{'k'}: raw}), `{"6b":{"a":1}}`},
-		{reflect.ValueOf(&[]any{raw}), `[[["go","json.RawMessage"],{"a":1}]]`}, //lint:any an interface in a state
+		{reflect.ValueOf(&[]any{raw}), `[[["go","json.RawMessage"],{"a":1}]]`},
 		{reflect.ValueOf(&[]byte{0xff}), ""},
 		{reflect.ValueOf(&[]string{"12"}), ""},
 	} {

@@ -65,7 +65,7 @@ func releasedSample() *released {
 }
 
 // writeReleased encodes a state as earlier releases did.
-func writeReleased(t testing.TB, ptr any) *disk { //lint:any a state
+func writeReleased(t testing.TB, ptr any) *disk {
 	var list etf.List
 	for f, v := range reflect.ValueOf(ptr).Elem().Fields() {
 		term, err := etf.Marshal(v.Interface())
@@ -82,7 +82,7 @@ func writeReleased(t testing.TB, ptr any) *disk { //lint:any a state
 }
 
 // readReleased decodes a state as earlier releases did.
-func readReleased(d *disk, ptr any) error { //lint:any a state
+func readReleased(d *disk, ptr any) error {
 	fields, err := legacyFields(d.data)
 	for _, f := range fields {
 		if v := reflect.ValueOf(ptr).Elem().FieldByName(f.name); v.IsValid() {

@@ -245,8 +245,8 @@ func UnmarshalTermWhole(data []byte, ptr reflect.Value) error {
 	return compareTerms(stored, read)
 }
 
-func compareTerms(stored, read any) error { //lint:any terms
-	var was, now []any //lint:any the parts of both
+func compareTerms(stored, read any) error {
+	var was, now []any
 	switch stored := stored.(type) {
 	case etf.List:
 		was = stored
@@ -259,7 +259,7 @@ func compareTerms(stored, read any) error { //lint:any terms
 		if len(stored) > maxGaps { // it is no struct
 			return nil
 		}
-		index := func(m etf.Map, key any) int { //lint:any a term
+		index := func(m etf.Map, key any) int {
 			for i, e := range m {
 				if etf.Equal(e.Key, key) {
 					return i

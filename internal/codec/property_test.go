@@ -88,13 +88,13 @@ func (g *generator) value(t reflect.Type) reflect.Value {
 	g.numbers++
 	n := g.numbers
 	addr, at := netip.AddrFrom4([4]byte{10, byte(n >> 16), byte(n >> 8), byte(n)}), time.Unix(g.Int64N(1<<40)-1<<39, g.Int64N(1e9))
-	special := map[reflect.Type][]any{ //lint:any values of these types
+	special := map[reflect.Type][]any{
 		timeType:                      {time.Time{}, at.UTC(), at.In(time.FixedZone("Z", 60*(n%600)))},
 		reflect.TypeFor[*big.Int]():   {(*big.Int)(nil), new(big.Int).Lsh(big.NewInt(int64(-n)), uint(n%300))},
 		reflect.TypeFor[netip.Addr](): {addr, netip.Addr{}},
 		reflect.TypeFor[tagSet]():     {tagSet{}, tagSet{[]string{}}, tagSet{[]string{fmt.Sprint(n)}}},
 		reflect.TypeFor[event]():      {nil, paid{n}, &paid{n}, &refunded{"x"}, degrees(n)},
-		anyType:                       {nil, n, int32(n), g.Float64(), "s", true, addr, paid{n}, []any{n, nil}, map[string]any{"k": []any{}}}, //lint:any JSON
+		anyType:                       {nil, n, int32(n), g.Float64(), "s", true, addr, paid{n}, []any{n, nil}, map[string]any{"k": []any{}}},
 	}
 	if list, ok := special[t]; ok {
 		if chosen := pick(g, list); chosen != nil {

@@ -85,7 +85,7 @@ func TestIncompatibleChanges(t *testing.T) {
 	change[one[tableOf[int, int]], one[map[int]int]](t, "was place.Map[int64, int64]")
 	change[one[option[int]], one[option[string]]](t, "field F.value was int64")
 	change[one[amount], one[amountKey]](t, "was codec.amount")
-	change[one[any], one[event]](t, "was any") //lint:any under test
+	change[one[any], one[event]](t, "was any")
 	change[one[event], one[sealed]](t, `may hold the type "paid"`)
 	change[one[event], one[sealed]](t, "", "F.paid", "F.degrees", "F.codec.refunded")
 	change[line, line](t, "still has Qty", "Qty")

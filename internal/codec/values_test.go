@@ -107,7 +107,6 @@ type chain struct {
 	Next *chain
 }
 
-//lint:any the values under test
 type everything struct {
 	audit
 	*extra
@@ -166,13 +165,12 @@ func everythingSample() *everything {
 		URL: &url.URL{Scheme: "https", User: url.UserPassword("u", "p"), Host: "example.com"}, UUID: [16]byte{1, 15: 2},
 		Amount: amount{150, []byte("150")}, Tags: tagSet{[]string{"a"}}, Login: login{"ann", "secret"}, Stamped: stamped{at.UTC(), "note"},
 		History: []event{paid{5}, &paid{6}, &refunded{"late"}, degrees(1.5), nil, (*refunded)(nil)},
-		Account: account{User: "ann", Hash: "hash"}, Option: option[any]{new(any(int64(math.MaxInt64)))}, Date: date(at.In(berlin)), //lint:any JSON rounds it
+		Account: account{User: "ann", Hash: "hash"}, Option: option[any]{new(any(int64(math.MaxInt64)))}, Date: date(at.In(berlin)),
 		Chain: &chain{1, &chain{2, nil}}, PID: etf.PID{Node: "a@b", ID: 1}}
 	v.Rat.SetFrac64(1, 3)
 	if err := json.Unmarshal([]byte(`{"a":[1,2.5,"x",null,true,{},[]],"b":{"c":1e300}}`), &v.Document); err != nil {
 		panic(err)
 	}
-	//lint:any likewise
 	v.Mixed = []any{1, int64(1), uint8(1), float32(1), 1.0, "\xff", []byte("x"), []string{"x"}, map[string]int{"a": 1}, []any(nil),
 		at.UTC(), time.Second, json.Number("1.0"), big.NewInt(4), paid{1}, []paid{{2}}, etf.Tuple{etf.Atom("ok"), 1}}
 	return v
@@ -300,7 +298,7 @@ func TestValuesAreRefusedAndRolledBack(t *testing.T) {
 		History []event
 		Chain   *chain
 		Way     oneWay
-		Any     any //lint:any under test
+		Any     any
 		Table   tableOf[string, event]
 		Kept    *audit
 		Account account

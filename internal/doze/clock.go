@@ -68,7 +68,7 @@ func (c *Clock) Attach(node Node) {
 func Of(node Node) *Clock { return nodelocal.Get[*Clock](node) }
 
 // OfNetwork returns the clock of a simulated host, and nil for any other network.
-func OfNetwork(network any) *Clock { //lint:any a dist.Network or a cluster.Network
+func OfNetwork(network any) *Clock {
 	if host, ok := network.(interface{ DozeClock() *Clock }); ok {
 		return host.DozeClock()
 	}

@@ -68,7 +68,7 @@ func Provide(s Source) Provider { return Provider{s} }
 func (p Provider) source() Source { return p.s }
 
 // Of returns the Source of a storage that embeds a Provider, or nil.
-func Of(storage any) Source { //lint:any an introspect.Storage, which this package may not import
+func Of(storage any) Source { // an introspect.Storage, which this package may not import
 	if p, ok := storage.(interface{ source() Source }); ok {
 		return p.source()
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 type (
-	term  = any //lint:any an Erlang term
+	term  = any
 	atom  = etf.Atom
 	tuple = etf.Tuple
 	list  = etf.List

@@ -39,14 +39,14 @@ type Operation struct {
 	ID
 	// In is the type of the request's value, and Out that of the user's values in the result. Either may be nil.
 	In, Out reflect.Type
-	Run     func(context.Context, Request) (any, error) //lint:any a value that has a term
+	Run     func(context.Context, Request) (any, error)
 }
 
 // Request has the arguments of all operations.
 type Request struct {
 	Name, Key string
 	// Value points to a value of [Operation.In]. For Page, it is a slice of Go values.
-	Value  any //lint:any see above
+	Value  any
 	Once   string
 	Delay  time.Duration
 	Urgent bool
@@ -80,12 +80,12 @@ type Entry[T any] struct {
 // Listed is a row of an index.
 type Listed struct {
 	Key   string
-	State any //lint:any a value of Operation.Out
+	State any
 }
 
 // Watched is the result of Watch.
 type Watched struct {
-	State any //lint:any a value of Operation.Out, or nil
+	State any
 	// Cursor is a digest of the stored state. Watch waits for a state that has another.
 	Cursor string
 }

@@ -41,14 +41,14 @@ const (
 
 // Plain is a message that its receiver takes without naming a type. It is encoded with hints only if it is a struct
 // that the receiver recognizes by its term: programs rely on the generic form of everything else.
-type Plain any //lint:any any message
+type Plain any
 
 // Deferred decodes a term with its hints into what p points to. It may be called once.
-type Deferred func(p any) error //lint:any a pointer to any message
+type Deferred func(p any) error
 
 // Late is a cast with hints whose type was unknown on arrival, because its process had exited.
 type Late struct {
-	Term any //lint:any the generic term
+	Term any
 	Into Deferred
 }
 

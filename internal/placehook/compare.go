@@ -17,7 +17,7 @@ func CompareAs[M, T any](ctx context.Context, value T) context.Context {
 }
 
 // ComparedValue returns what tells a repeat of a call from another call.
-func ComparedValue(ctx context.Context, query any) reflect.Value { //lint:any the message
+func ComparedValue(ctx context.Context, query any) reflect.Value {
 	if v, ok := ctx.Value(comparedKey{reflect.TypeOf(query)}).(reflect.Value); ok {
 		return v
 	}

@@ -20,7 +20,7 @@ type Target struct {
 	Name  string
 	Keyed bool // false for a singleton
 	State reflect.Type
-	Dest  func(key string) any //lint:any a banyan.Dest of State
+	Dest  func(key string) any
 }
 
 // Commits reports whether a node can save states.

@@ -14,7 +14,7 @@ import (
 // get their stamps from it, so that a rerun repeats none of them.
 type Cause interface {
 	// Stamp is [Stamper.Stamp] for a process that the caller has named by its PID or its registered name. It may block.
-	Stamp(ctx context.Context, to Address, query any, deadline time.Time) (Ticket, error) //lint:any the message
+	Stamp(ctx context.Context, to Address, query any, deadline time.Time) (Ticket, error)
 }
 
 // Address names a server.

@@ -8,7 +8,7 @@ import "github.com/banyan-go/banyan/internal/guard"
 type IfExists interface{ IfExists() bool }
 
 // NeedsServer calls the method IfExists of a message, if it has one. A message whose method panics creates nothing.
-func NeedsServer(message any) bool { //lint:any of the user's type
+func NeedsServer(message any) bool {
 	m, needs := message.(IfExists)
 	if needs {
 		_ = guard.Call(func() { needs = m.IfExists() })

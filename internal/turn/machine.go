@@ -12,7 +12,7 @@ import "time"
 type Machine[M any] interface {
 	// Attach is called when the constructor has returned state, and that has been restored. It reports whether entering
 	// the first state does anything.
-	Attach(host MachineHost[M], state any) bool //lint:any the user's state
+	Attach(host MachineHost[M], state any) bool
 	// EnterFirst enters the first state, and applies the actions of the constructor.
 	EnterFirst() error
 	// BeforeTransition calls f while the machine shows its current state, and not the one that the handler has set.

@@ -14,7 +14,7 @@ type Stamper interface {
 	// Name returns the name of the kind or singleton.
 	Name() string
 	// Stamp returns the ticket of a call, or nil if it needs none. key is that of the option Once, or zero.
-	Stamp(ctx context.Context, query any, key Key, deadline time.Time) (Ticket, error) //lint:any the message
+	Stamp(ctx context.Context, query any, key Key, deadline time.Time) (Ticket, error)
 }
 
 // Stamping is embedded in a banyan.Via that has a Stamper. It adds no method to the public API of that type.
@@ -29,7 +29,7 @@ type StampedVia interface{ finder() StamperFinder }
 func (Stamping[F]) finder() StamperFinder { return *new(F) }
 
 // StamperOf returns the Stamper of a banyan.Via, or nil.
-func StamperOf(via any) Stamper { //lint:any a Via of any state
+func StamperOf(via any) Stamper {
 	if v, ok := via.(StampedVia); ok {
 		return v.finder().StamperOf(v)
 	}
@@ -57,7 +57,7 @@ type Journal interface {
 }
 
 // ReplyPointer points to the value of a reply.
-type ReplyPointer = any //lint:any of the call's reply type
+type ReplyPointer = any
 
 // Temporary wraps the error of a call with an idempotency key if it is not stored: a repeat runs the handler again.
 type Temporary struct{ Err error }
@@ -70,7 +70,7 @@ type Stamped interface {
 	Reply
 	Stamp() string
 	// Result returns a pointer to the value of the reply, or its error.
-	Result() (value any, err error) //lint:any of the call's reply type
+	Result() (value any, err error)
 	// Set replaces the result. fill gets a pointer to a zero value, and returns the reply's error.
-	Set(fill func(value any) error) //lint:any likewise
+	Set(fill func(value any) error)
 }

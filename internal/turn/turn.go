@@ -18,7 +18,7 @@ type Gate[P any] interface {
 	Attach(self P)
 	// Enter runs before the constructor and Ready after it. An error fails the start.
 	Enter() error
-	Ready(state any) error //lint:any the user's state
+	Ready(state any) error
 	// Detach runs on any goroutine, before the server starts a goroutine or hands out its lifetime as a context. If it
 	// refuses, it must have killed the server.
 	Detach() (allowed bool)
@@ -119,7 +119,7 @@ func Plain(r Reply) bool {
 type Cast func() error
 
 // LateFunc receives a cast from another node whose process has exited. It must not block.
-type LateFunc func(to term.PID, message any, carried carry.Set) //lint:any of any type
+type LateFunc func(to term.PID, message any, carried carry.Set)
 
 // Strict is a node-local value in tests. Such a node checks that read-only messages leave the state as it is and that
 // messages to Transactional processes can cross nodes. It calls the function if not.

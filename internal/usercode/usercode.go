@@ -12,8 +12,8 @@ import (
 
 // marshalers are the methods that package etf calls. A type that has one usually has its counterpart for decoding.
 var marshalers = []reflect.Type{
-	reflect.TypeFor[interface{ MarshalTerm() (any, error) }](),    //lint:any etf.TermMarshaler
-	reflect.TypeFor[interface{ UnmarshalTerm(_, _ any) error }](), //lint:any etf.TermUnmarshaler
+	reflect.TypeFor[interface{ MarshalTerm() (any, error) }](),
+	reflect.TypeFor[interface{ UnmarshalTerm(_, _ any) error }](),
 	reflect.TypeFor[interface{ MarshalJSON() ([]byte, error) }](),
 	reflect.TypeFor[encoding.TextMarshaler](),
 	reflect.TypeFor[encoding.BinaryMarshaler](),

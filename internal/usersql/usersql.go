@@ -27,7 +27,7 @@ type Request struct {
 // Insert is a statement for a transaction of the user.
 type Insert struct {
 	SQL  string
-	Args []any //lint:any as database/sql
+	Args []any
 }
 
 // Tx runs the result of [Engine.Insert] in a transaction of the user.

@@ -41,11 +41,11 @@ type desks struct {
 
 type desk struct{ Visits int }
 
-func newDesks() (*desks, []any) { //lint:any the arguments of service.Main
+func newDesks() (*desks, []any) {
 	d := &desks{kind: place.Entities("desk", func(context.Context, *banyan.Self) (*desk, error) { return &desk{}, nil },
 		place.Transactional(), place.Shards(8))}
 	d.job = place.Jobs("desk_job", func(ctx context.Context, what string) error { d.note(what + "=" + tenantOf(ctx)); return nil })
-	return d, []any{d.kind, d.job, service.Provide(func(context.Context, *service.Service) (*desks, error) { return d, nil })} //lint:any likewise
+	return d, []any{d.kind, d.job, service.Provide(func(context.Context, *service.Service) (*desks, error) { return d, nil })}
 }
 
 func (d *desks) note(text string) {

@@ -185,7 +185,7 @@ func TestUnsavableTurnIsRolledBack(t *testing.T) {
 	type page struct {
 		Edits int
 		Text  string
-		Meta  any //lint:any under test
+		Meta  any
 	}
 	for _, saving := range []place.Option{place.Transactional(), place.Saved()} {
 		synctest.Test(t, func(t *testing.T) {

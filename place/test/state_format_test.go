@@ -156,7 +156,7 @@ type sampleArchive struct {
 	Addr   netip.Addr
 	Big    *big.Int
 	Empty  map[string]int
-	Meta   any //lint:any part of the format
+	Meta   any
 	Orders place.Map[string, purchase]
 }
 

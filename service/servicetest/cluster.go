@@ -132,15 +132,15 @@ func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 // apply, except for a transport. service.Signals and service.Nodes have no effect.
 //
 // The test fails if something that Before started exits on its own, or returns an error from a graceful stop.
-func RunService(t *testing.T, nodes int, f func(*Cluster), parts ...any) { //lint:any place.Placed or service.Option
+func RunService(t *testing.T, nodes int, f func(*Cluster), parts ...any) {
 	t.Helper()
 	run(t, nodes, parse(t, parts), nil, f)
 }
 
-func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or service.Option
+func parse(t *testing.T, list []any) serviceParts {
 	t.Helper()
 	parts := serviceParts{offsets: &wallclock.Offsets{}}
-	list = slices.DeleteFunc(slices.Clone(list), func(part any) bool { //lint:any as above
+	list = slices.DeleteFunc(slices.Clone(list), func(part any) bool {
 		switch part := part.(type) {
 		case *wallclock.Offsets:
 			parts.offsets, parts.skewed = part, true

@@ -60,7 +60,7 @@ const (
 //
 // A scenario with more than 100 steps is crashed at a sample of 100, which BANYAN_SEED selects. BANYAN_CRASH_RUNS
 // changes that limit. BANYAN_CRASH names one step, as a failure prints it, and runs only that crash.
-func EveryCrash(t *testing.T, scenario func(*Cluster), check func(*Cluster) error, parts ...any) { //lint:any place.Placed or service.Option
+func EveryCrash(t *testing.T, scenario func(*Cluster), check func(*Cluster) error, parts ...any) {
 	t.Helper()
 	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, parts)}
 	test.runAll()

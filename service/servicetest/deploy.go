@@ -26,7 +26,7 @@ import (
 // During the deploy, [Cluster.On], [Cluster.Serve], [Cluster.Do] and [Cluster.Service] wait. The first run deploys
 // after its last step, so check always runs on the next build. The test fails if that build does not start.
 func EveryDeploy(t *testing.T, scenario func(*Cluster), check func(*Cluster) error,
-	current, next []any, //lint:any place.Placed or service.Option
+	current, next []any,
 ) {
 	t.Helper()
 	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, current), next: new(parse(t, next))}

@@ -43,7 +43,7 @@ const rehearsalGrace = time.Minute
 // The rehearsal stops a virtual minute after the first problem. A summary replaces the logs of the nodes, unless
 // BANYAN_TEST_LOG is "all".
 func Rehearse(t *testing.T, backup string, d time.Duration, check func(*Cluster),
-	parts []any, fakes ...service.Option, //lint:any place.Placed or service.Option
+	parts []any, fakes ...service.Option,
 ) {
 	t.Helper()
 	if d <= rehearsalGrace {

@@ -62,7 +62,7 @@ func echo(*service.Service) http.Handler {
 func TestDependenciesAndRequests(t *testing.T) {
 	needs.Time(t)
 	quoters := place.Entities("quoter", newQuoter, place.Shards(4))
-	parts := []any{quoters, service.HTTP(echo), service.With(banyan.WithMaxProcesses(5000)), //lint:any as for Main
+	parts := []any{quoters, service.HTTP(echo), service.With(banyan.WithMaxProcesses(5000)),
 		service.Provide(func(context.Context, *service.Service) (Rates, error) { return nil, errors.New("not replaced") })}
 	fake := service.Provide(func(_ context.Context, s *service.Service) (Rates, error) {
 		return fakeRates{s.Node.Name()}, nil

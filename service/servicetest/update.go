@@ -39,7 +39,7 @@ func (c *Cluster) Update(node int, placed ...place.Placed) error {
 
 // UpdateService is [Cluster.Update] with all arguments of service.Main: the node gets the routes, dependencies and
 // options of that build too. From then on, a node does not know the job types that only another build was given.
-func (c *Cluster) UpdateService(node int, parts ...any) error { //lint:any the arguments of service.Main
+func (c *Cluster) UpdateService(node int, parts ...any) error {
 	c.t.Helper()
 	c.jobs.Separate.Store(true)
 	return c.update(node, parse(c.t, parts).build)

@@ -12,7 +12,7 @@ import (
 // members, and raises Conf.Level of both.
 type Splitter interface {
 	// SplitOff returns the group that an entry with the given result has created, or 0.
-	SplitOff(result any) uint64 //lint:any what Machine.Apply has returned
+	SplitOff(result any) uint64
 	// SpansAt is Machine.Spans for a group at a level.
 	SpansAt(group uint64, level uint8) []Span
 	// Covers reports whether a group at a level still has the keys that a later split gives to the other group.
@@ -40,7 +40,7 @@ func (s *Store) machineSpans(group uint64, level uint8) []Span {
 
 // Split completes the last entry if its result is a split. It returns the new group, or 0, and the configuration of
 // both groups. conf is the configuration before the entry.
-func (e *Entries) Split(result any, conf Conf) (child uint64, next Conf, err error) { //lint:any what Apply has returned
+func (e *Entries) Split(result any, conf Conf) (child uint64, next Conf, err error) {
 	if m, ok := e.s.machine.(Splitter); ok {
 		child = m.SplitOff(result)
 	}

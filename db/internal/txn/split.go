@@ -95,7 +95,7 @@ func (s *step) copyTo(group uint64, letter byte, pick func(key []byte) bool) err
 }
 
 // SplitOff implements state.Splitter.
-func (Machine) SplitOff(result any) uint64 { //lint:any what Apply has returned
+func (Machine) SplitOff(result any) uint64 {
 	out, _ := result.(Outcome)
 	return out.Child
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Parts are the parts of the service.
-var Parts = []any{ //lint:any the arguments of service.Main
+var Parts = []any{
 	events, wallets, receipts, payouts, service.HTTP(routes), service.Provide(newHoldTime),
 	service.Provide(logOnly[Mailer]("receipt sent")), service.Provide(logOnly[Bank]("payout sent")),
 }

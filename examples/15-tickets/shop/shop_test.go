@@ -51,7 +51,7 @@ func (m *fakeMailer) count() (attempts, distinct int) {
 }
 
 // shop returns the parts of the service with a fake mailer and another hold time.
-func shop(m *fakeMailer, hold time.Duration) []any { //lint:any the arguments of service.Main
+func shop(m *fakeMailer, hold time.Duration) []any {
 	return append(slices.Clone(Parts),
 		service.Provide(func(context.Context, *service.Service) (Mailer, error) { return m.Send, nil }),
 		service.Provide(func(context.Context, *service.Service) (HoldTime, error) { return HoldTime(hold), nil }))

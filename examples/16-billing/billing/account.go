@@ -49,7 +49,7 @@ type Account struct {
 
 func (a *Account) exists() bool { return a.Status != "" }
 
-func audit(self *banyan.Self, format string, args ...any) error { //lint:any the arguments of fmt.Sprintf
+func audit(self *banyan.Self, format string, args ...any) error {
 	return history.Append(self, fmt.Sprintf(format, args...))
 }
 

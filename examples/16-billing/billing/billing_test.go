@@ -52,7 +52,7 @@ func (p *fakeProvider) expect(want ...string) error {
 	return nil
 }
 
-func (p *fakeProvider) parts() []any { //lint:any the arguments of service.Main
+func (p *fakeProvider) parts() []any {
 	return append(slices.Clone(Parts), service.Provide(func(context.Context, *service.Service) (Provider, error) { return p, nil }))
 }
 

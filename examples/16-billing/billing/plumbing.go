@@ -12,7 +12,7 @@ import (
 )
 
 // Parts are the parts of the service.
-var Parts = []any{ //lint:any the arguments of service.Main
+var Parts = []any{
 	accounts, revenue, charges, mails, nightly, service.HTTP(routes),
 	service.Provide(newTrial), service.Provide(newProvider), service.Provide(newArchive),
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // Parts are the parts of the service.
-var Parts = []any{order, service.HTTP(routes), service.Provide(newPartner)} //lint:any the arguments of service.Main
+var Parts = []any{order, service.HTTP(routes), service.Provide(newPartner)}
 
 var errInvalid = service.Error("orders_invalid", http.StatusBadRequest,
 	"invalid order: use positive values, as in ?cents=250&approve_in=48h")

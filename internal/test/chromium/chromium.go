@@ -80,7 +80,7 @@ func pipe(t testing.TB) (r, w *os.File) {
 	return r, w
 }
 
-type object = map[string]any //lint:any a JSON object
+type object = map[string]any
 
 // result has the fields of all replies that this package reads.
 type result struct {

@@ -57,9 +57,9 @@ func newBank() *Bank {
 	return b
 }
 
-func (b *Bank) parts() []any { //lint:any the arguments of service.Main
+func (b *Bank) parts() []any {
 	self := func(context.Context, *service.Service) (*Bank, error) { return b, nil }
-	return []any{b.Accounts, b.ledger, b.statements, b.audits.job, service.Provide(self)} //lint:any likewise
+	return []any{b.Accounts, b.ledger, b.statements, b.audits.job, service.Provide(self)}
 }
 
 // Deposit adds to the balance, and returns it.

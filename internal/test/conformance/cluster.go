@@ -34,7 +34,7 @@ type Cluster struct {
 	t       *testing.T
 	backend Backend
 	args    []string
-	extra   []any //lint:any further arguments of service.Main
+	extra   []any
 	starts  int
 }
 

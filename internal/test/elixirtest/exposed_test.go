@@ -68,7 +68,7 @@ var (
 		place.JobTimeout(2*time.Second), place.MaxAttempts(3), place.Interruptible())
 	unmanned = place.Jobs("unmanned", service.Perform[task]("ClientTest.LateWorker"), place.MaxAttempts(1))
 	long     = place.Jobs("long", service.Perform[task]("ClientTest.Worker"), place.Grace(time.Minute))
-	loose    = place.Jobs("loose", service.Perform[map[string]any]("ClientTest.Worker")) //lint:any as a user might
+	loose    = place.Jobs("loose", service.Perform[map[string]any]("ClientTest.Worker"))
 
 	approvals = workflow.Define("approval", approve)
 	shouts    = pubsub.NewPhoenixTopics[shout]("Test.PubSub")

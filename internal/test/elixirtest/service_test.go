@@ -68,7 +68,7 @@ func (m reset) Cast(c *counter, _ *banyan.Self) error {
 
 func newCounter(context.Context, *banyan.Self) (*counter, error) { return &counter{}, nil }
 
-func parts() []any { //lint:any the arguments of service.Main
+func parts() []any {
 	createTable := func(_ context.Context, s *service.Service) error {
 		prices, err := ets.NewSet[string, int](s.Node, "prices")
 		if err != nil {
@@ -76,7 +76,7 @@ func parts() []any { //lint:any the arguments of service.Main
 		}
 		return prices.Insert("tea", 350)
 	}
-	return []any{place.Entities("counter", newCounter, place.Transactional(), place.Shards(12)), //lint:any likewise
+	return []any{place.Entities("counter", newCounter, place.Transactional(), place.Shards(12)),
 		place.Singleton("totals", newCounter, place.Transactional()), service.Start(createTable),
 		service.Start(registerFunctions), exposedParts,
 		service.HTTP(func(*service.Service) http.Handler { return http.NewServeMux() })}

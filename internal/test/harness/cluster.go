@@ -108,7 +108,7 @@ func (n *Node) URL(path string) string { return "http://" + n.Addr + path }
 
 // Do sends a request, and decodes a JSON response of any status unless into is nil. It returns the status, or 0 if
 // there is no valid response, and errors like Request.
-func (n *Node) Do(method, path string, into any) (status int, err error) { //lint:any as for json.Unmarshal
+func (n *Node) Do(method, path string, into any) (status int, err error) {
 	body, err := Request(context.Background(), n.cluster.Client, method, n.URL(path))
 	status = http.StatusOK
 	if refusal, ok := errors.AsType[*StatusError](err); ok {

@@ -68,7 +68,7 @@ func analyze(w *world, final *snapshot) []Violation {
 	return a.found
 }
 
-func (a *analysis) report(s Symptom, facts []string, format string, args ...any) { //lint:any as fmt.Sprintf
+func (a *analysis) report(s Symptom, facts []string, format string, args ...any) {
 	a.found = append(a.found, violation(s, facts, format, args...))
 }
 

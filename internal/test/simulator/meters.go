@@ -272,7 +272,7 @@ func (r meterRound) unharmedOn(n *node) bool {
 	return r.ctx.Err() == nil && n.state == nodeReady && w.unharmed(r.began, now())
 }
 
-func (r meterRound) fail(s Symptom, fact, format string, args ...any) { //lint:any as fmt.Sprintf
+func (r meterRound) fail(s Symptom, fact, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.w.locked(func() { r.w.fail(s, []string{meterKind, fact}, "%s at %v: %s", r.Key, now(), text) })
 }

@@ -110,7 +110,7 @@ func (o *Op) write(b *strings.Builder, head string, indent int) {
 
 type words []string
 
-func (w *words) addIf(condition bool, format string, args ...any) { //lint:any as fmt.Sprintf
+func (w *words) addIf(condition bool, format string, args ...any) {
 	if condition {
 		*w = append(*w, fmt.Sprintf(format, args...))
 	}

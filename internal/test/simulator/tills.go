@@ -306,7 +306,7 @@ func (r tillRound) expectSuccess(what string, err error) {
 // undisturbed reports whether neither a fault, a command nor a program's own failure can have affected the round.
 func (r tillRound) undisturbed() bool { return r.isUndisturbedSince(r.began) }
 
-func (r tillRound) fail(s Symptom, fact, format string, args ...any) { //lint:any as fmt.Sprintf
+func (r tillRound) fail(s Symptom, fact, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.w.locked(func() { r.w.fail(s, []string{tillKind, fact}, "%s at %v: %s", r.key, now(), text) })
 }

@@ -113,7 +113,7 @@ func (v Violation) has(facts ...string) bool {
 // typeArguments matches the long names of this package's generic messages in errors.
 var typeArguments = regexp.MustCompile(`(simulator\.\w+)\[\S*\]`)
 
-func violation(s Symptom, facts []string, format string, args ...any) Violation { //lint:any as fmt.Sprintf
+func violation(s Symptom, facts []string, format string, args ...any) Violation {
 	facts = slices.Clone(facts)
 	slices.Sort(facts)
 	text := typeArguments.ReplaceAllString(fmt.Sprintf(format, args...), "$1")

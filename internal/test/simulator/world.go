@@ -116,7 +116,7 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 			w.fail(twoHolders, []string{vault}, "a save of %s has succeeded at %v, after the next load", name, now())
 		})
 	}
-	parts := []any{ //lint:any as service.Main
+	parts := []any{
 		&servicehook.Machines[*banyan.Node, db.Options, *db.DB]{StartDB: w.startDB, Placement: placementOf, Stalls: w.stalls},
 		service.With(banyan.WithLogger(slog.New(logHandler{w: w}))),
 		service.Provide(w.provideNode),
@@ -240,7 +240,7 @@ func (w *world) during(list *[]*period, what string) (end func()) {
 }
 
 // fail records a violation. mu must be held.
-func (w *world) fail(s Symptom, facts []string, format string, args ...any) { //lint:any as fmt.Sprintf
+func (w *world) fail(s Symptom, facts []string, format string, args ...any) {
 	const most = 10 // of one sort, so that a frequent one displaces no other
 	v := violation(s, facts, format, args...)
 	sort := fmt.Sprint(v.Symptom, v.Facts)
@@ -250,7 +250,7 @@ func (w *world) fail(s Symptom, facts []string, format string, args ...any) { //
 	}
 }
 
-func (w *world) tracef(format string, args ...any) { //lint:any as fmt.Sprintf
+func (w *world) tracef(format string, args ...any) {
 	if w.trace != nil {
 		fmt.Fprintf(w.trace, "%11.6fs  %s\n", now().std().Seconds(), fmt.Sprintf(format, args...))
 	}

@@ -265,7 +265,7 @@ func (f *Feeder) endFailures() {
 }
 
 // logRetry logs the attempts whose number is a power of two.
-func (f *Feeder) logRetry(attempts int, attrs ...any) { //lint:any as slog takes them
+func (f *Feeder) logRetry(attempts int, attrs ...any) {
 	if attempts&(attempts-1) == 0 {
 		logqueue.Of(f.kind.Node).With("log", f.ID.Log, "consumer", f.ID.Name, "attempts", attempts).Warn("consumer failed, retrying", attrs...)
 	}

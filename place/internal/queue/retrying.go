@@ -21,9 +21,9 @@ type dueTimes []int64
 func (h dueTimes) Len() int           { return len(h) }
 func (h dueTimes) Less(i, j int) bool { return h[i] < h[j] }
 func (h dueTimes) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *dueTimes) Push(due any)      { *h = append(*h, due.(int64)) } //lint:any heap.Interface
+func (h *dueTimes) Push(due any)      { *h = append(*h, due.(int64)) }
 
-func (h *dueTimes) Pop() any { //lint:any heap.Interface
+func (h *dueTimes) Pop() any {
 	last := (*h)[len(*h)-1]
 	*h = (*h)[:len(*h)-1]
 	return last

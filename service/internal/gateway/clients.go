@@ -75,7 +75,7 @@ func (g *Gateway) status() etf.Atom {
 }
 
 // hello answers a heartbeat.
-func (g *Gateway) hello(request etf.Map) any { //lint:any a term
+func (g *Gateway) hello(request etf.Map) any {
 	var c gatewayClient
 	if err := etf.FromTerm(request, &c, nil); err != nil {
 		return new(gatewayRequest).fail(classInvalid, err.Error())

@@ -79,7 +79,7 @@ const (
 )
 
 // TermCall implements banyan.TermCaller. Each request runs in a goroutine of its own.
-func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) { //lint:any terms
+func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) {
 	switch verbOf(request) {
 	case verbHello:
 		return g.hello(request.(etf.Map)), nil
@@ -99,7 +99,7 @@ func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) { 
 	if refusal := g.calls.enter(maxGatewayCalls); refusal != "" {
 		return r.fail(classUnavailable, refusal), nil
 	}
-	reply := banyan.Defer[any](self) //lint:any a term
+	reply := banyan.Defer[any](self)
 	self.Go(func(ctx context.Context) error {
 		defer g.calls.leave()
 		_ = reply.Reply(g.answer(ctx, r)) // the caller may have gone
@@ -110,7 +110,7 @@ func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) { 
 
 // beginWait runs a request that lasts until something changes, the node drains, or its caller exits. It returns a
 // refusal, or nil if it has deferred the reply.
-func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any { //lint:any a term
+func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any {
 	if g.status() != statusUp { // a drain waits for every reply
 		return r.fail(classUnavailable, outcome.ErrDraining.Error())
 	}
@@ -125,7 +125,7 @@ func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any { //
 		g.waiting[monitor] = endWait
 	}
 	pid := self.PID()
-	reply := banyan.Defer[any](self) //lint:any a term
+	reply := banyan.Defer[any](self)
 	self.Go(func(process context.Context) error {
 		defer g.waits.Add(-1)
 		defer endWait()
@@ -138,7 +138,7 @@ func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any { //
 }
 
 // Info implements banyan.InfoHandler.
-func (g *gatewayServer) Info(self *banyan.Self, m any) error { //lint:any of InfoHandler
+func (g *gatewayServer) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case banyan.Down:
 		if endWait, ok := g.waiting[m.Monitor]; ok {
@@ -155,7 +155,7 @@ func (g *gatewayServer) Info(self *banyan.Self, m any) error { //lint:any of Inf
 }
 
 // answer admits a request and runs it.
-func (g *Gateway) answer(ctx context.Context, r *gatewayRequest) (result any) { //lint:any a term
+func (g *Gateway) answer(ctx context.Context, r *gatewayRequest) (result any) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout) // the wait in the queue counts
 	defer cancel()
 	t := g.host.Admission.Enter(ctx, time.Now())
@@ -174,6 +174,6 @@ func (g *Gateway) answer(ctx context.Context, r *gatewayRequest) (result any) { 
 }
 
 // Inspect implements banyan.Inspector.
-func (g *gatewayServer) Inspect() any { //lint:any of Inspector
+func (g *gatewayServer) Inspect() any {
 	return map[string]int{"running": g.calls.count() + int(g.waits.Load())}
 }

@@ -23,7 +23,7 @@ type elixirJob struct {
 	Worker  etf.Atom
 	ID      string `etf:"id"`
 	Attempt int
-	Args    any           //lint:any a term
+	Args    any
 	Timeout time.Duration `etf:",ms,nil"`
 	Owner   banyan.PID
 }

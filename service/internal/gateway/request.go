@@ -53,7 +53,7 @@ type gatewayRequest struct {
 }
 
 // verbOf returns the verb of a request that is a map, or "".
-func verbOf(request any) exposed.Verb { //lint:any a term
+func verbOf(request any) exposed.Verb {
 	m, _ := request.(etf.Map)
 	op, _ := m.Get(etf.Atom("op"))
 	verb, _ := op.(etf.Atom)
@@ -76,7 +76,7 @@ func (r *gatewayRequest) onlyReads() bool {
 }
 
 // parse returns a request also with an error, which has to be answered in the request's form.
-func (g *Gateway) parse(request any) (*gatewayRequest, error) { //lint:any a term
+func (g *Gateway) parse(request any) (*gatewayRequest, error) {
 	r := &gatewayRequest{verb: verbOf(request), timeout: gatewayTimeout}
 	r.Limit = gatewayPage
 	r.Value = etf.Atom("nil")
@@ -108,7 +108,7 @@ func (g *Gateway) parse(request any) (*gatewayRequest, error) { //lint:any a ter
 	return r, g.findOperation(r)
 }
 
-func (r *gatewayRequest) parseTuple(request any) (etf.Map, error) { //lint:any a term
+func (r *gatewayRequest) parseTuple(request any) (etf.Map, error) {
 	r.isTuple = true
 	t, _ := request.(etf.Tuple)
 	if len(t) < 4 || len(t) > 5 || !etf.Equal(t[0], etf.Atom(verbCall)) && !etf.Equal(t[0], etf.Atom(verbCast)) {
@@ -127,7 +127,7 @@ func (r *gatewayRequest) parseTuple(request any) (etf.Map, error) { //lint:any a
 }
 
 // briefTerm prints a term, unless that may be long.
-func briefTerm(t any) string { //lint:any a term
+func briefTerm(t any) string {
 	switch t.(type) {
 	case etf.Atom, int, float64:
 		return etf.Format(t)
@@ -135,13 +135,13 @@ func briefTerm(t any) string { //lint:any a term
 	return "..."
 }
 
-func isAbsent(t any) bool { //lint:any a term
+func isAbsent(t any) bool {
 	a, _ := t.(etf.Atom)
 	return a == "nil" || a == "undefined"
 }
 
 // set reads one field of a request.
-func (r *gatewayRequest) set(name etf.Atom, value any) (err error) { //lint:any a term
+func (r *gatewayRequest) set(name etf.Atom, value any) (err error) {
 	switch name {
 	case "op":
 	case "name":
@@ -172,7 +172,7 @@ func (r *gatewayRequest) set(name etf.Atom, value any) (err error) { //lint:any 
 	return err
 }
 
-func (r *gatewayRequest) setOnce(value any) (err error) { //lint:any a term
+func (r *gatewayRequest) setOnce(value any) (err error) {
 	if r.verb != verbCall && r.verb != exposed.Enqueue && r.verb != exposed.CancelJob && r.verb != exposed.Signal {
 		return errors.New("it is for calls, jobs and signals only")
 	}
@@ -184,7 +184,7 @@ func (r *gatewayRequest) setOnce(value any) (err error) { //lint:any a term
 }
 
 // keyText reads a binary, or an integer as its decimal digits.
-func keyText(t any) (string, error) { //lint:any a term
+func keyText(t any) (string, error) {
 	switch t := t.(type) {
 	case []byte:
 		return string(t), nil
@@ -200,7 +200,7 @@ func keyText(t any) (string, error) { //lint:any a term
 	return "", errors.New("it must be a binary or an integer")
 }
 
-func milliseconds(t any, least, most time.Duration) (time.Duration, error) { //lint:any a term
+func milliseconds(t any, least, most time.Duration) (time.Duration, error) {
 	ms, ok := t.(int)
 	if !ok || int64(ms) < least.Milliseconds() || int64(ms) > most.Milliseconds() {
 		return 0, fmt.Errorf("use %d to %d milliseconds", least.Milliseconds(), most.Milliseconds())
@@ -250,7 +250,7 @@ func (g *Gateway) operation(id exposed.ID) (exposed.Operation, error) {
 }
 
 // run returns the answer to a request.
-func (g *Gateway) run(ctx context.Context, r *gatewayRequest) any { //lint:any a term
+func (g *Gateway) run(ctx context.Context, r *gatewayRequest) any {
 	if r.verb == verbRPC {
 		return g.callFunction(ctx, r)
 	}
@@ -266,7 +266,7 @@ func (g *Gateway) run(ctx context.Context, r *gatewayRequest) any { //lint:any a
 	return r.result(r.operation.Run(ctx, request))
 }
 
-func (r *gatewayRequest) send(ctx context.Context) any { //lint:any a term
+func (r *gatewayRequest) send(ctx context.Context) any {
 	m, err := nodeHooks.Typed(banyan.NodeOf(ctx), r.target.State, r.verb != verbCast, r.Value)
 	if err != nil {
 		return r.fail(classInvalid, err.Error())
@@ -278,7 +278,7 @@ func (r *gatewayRequest) send(ctx context.Context) any { //lint:any a term
 }
 
 // decodeValue returns exposed.Request.Value.
-func (r *gatewayRequest) decodeValue(node *banyan.Node) (any, error) { //lint:any see exposed.Request
+func (r *gatewayRequest) decodeValue(node *banyan.Node) (any, error) {
 	if r.verb == exposed.Page {
 		return prefixOf(r.Value)
 	}
@@ -293,7 +293,7 @@ func (r *gatewayRequest) decodeValue(node *banyan.Node) (any, error) { //lint:an
 }
 
 // prefixOf converts a list of terms to values of the columns of an index.
-func prefixOf(t any) (values []any, _ error) { //lint:any place.Sortable
+func prefixOf(t any) (values []any, _ error) {
 	list, isList := t.(etf.List)
 	if !isList && !isAbsent(t) {
 		return nil, errors.New("the prefix must be a list")

@@ -36,22 +36,22 @@ type gatewayFailure struct {
 	Message    string
 	RetryAfter time.Duration `etf:",ms,nil"`
 	// Reason is the error for a request that is a tuple.
-	Reason any //lint:any a term
+	Reason any
 }
 
 func init() { banyan.RegisterType[gatewayFailure]("#{}") }
 
-func okTerm(value any) any { return etf.Tuple{etf.Atom("ok"), value} } //lint:any terms
+func okTerm(value any) any { return etf.Tuple{etf.Atom("ok"), value} }
 
-func failureTuple(class failureClass, text string) any { //lint:any a term
+func failureTuple(class failureClass, text string) any {
 	return etf.Tuple{etf.Atom("banyan"), class, text}
 }
 
-func (r *gatewayRequest) fail(class failureClass, text string) any { //lint:any a term
+func (r *gatewayRequest) fail(class failureClass, text string) any {
 	return r.failure(gatewayFailure{Class: class, Message: text})
 }
 
-func (r *gatewayRequest) failure(f gatewayFailure) any { //lint:any a term
+func (r *gatewayRequest) failure(f gatewayFailure) any {
 	if f.Class != classRefused {
 		f.Reason = failureTuple(f.Class, f.Message)
 	}
@@ -65,7 +65,7 @@ func (r *gatewayRequest) failure(f gatewayFailure) any { //lint:any a term
 	return etf.Tuple{etf.Atom("error"), t}
 }
 
-func (r *gatewayRequest) result(value any, err error) any { //lint:any a Go value, and a term
+func (r *gatewayRequest) result(value any, err error) any {
 	if err != nil {
 		return r.failure(r.classify(err))
 	}

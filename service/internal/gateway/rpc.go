@@ -17,13 +17,13 @@ import (
 
 // callFunction runs a function of Service.RPC for the gateway. Unlike erpc, that gives it a deadline, and its errors
 // their classes.
-func (g *Gateway) callFunction(ctx context.Context, r *gatewayRequest) any { //lint:any a term
+func (g *Gateway) callFunction(ctx context.Context, r *gatewayRequest) any {
 	args, isList := r.Value.(etf.List)
 	if !isList || g.host.RPC() == nil {
 		return r.fail(classInvalid, "want a list of arguments, and a node that runs with -erlang")
 	}
 	request := rpc.Request{Caller: r.caller, Module: etf.Atom(r.Name), Function: etf.Atom(r.part), Args: args}
-	result, err := inProcess(ctx, func(self *banyan.Self) (any, error) { //lint:any a term
+	result, err := inProcess(ctx, func(self *banyan.Self) (any, error) {
 		request.Self = self
 		value, invalid, err := friend.Of[rpc.Server]().Invoke(ctx, g.host.RPC(), request)
 		if invalid {
@@ -68,7 +68,7 @@ func inProcess[T any](ctx context.Context, f func(*banyan.Self) (T, error)) (val
 
 // AdmitFunction decides about a call of one of the program's functions by erpc. It returns the reason of a refusal, or
 // else a function to call afterwards.
-func (g *Gateway) AdmitFunction(registered bool) (leave func(), reason any) { //lint:any a term
+func (g *Gateway) AdmitFunction(registered bool) (leave func(), reason any) {
 	if !registered && !g.host.Ready() { // a Start option may still register it
 		return nil, failureTuple(classUnavailable, outcome.ErrStarting.Error())
 	}

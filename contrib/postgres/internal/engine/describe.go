@@ -75,7 +75,7 @@ func (e *Engine) Describe(sql string) (types []uint32, rejected, unavailable err
 	if ok && time.Since(known.at) < descriptionTime {
 		return known.types, nil, nil
 	}
-	result, err, _ := d.asking.Do(sql, func() (any, error) { //lint:any as singleflight
+	result, err, _ := d.asking.Do(sql, func() (any, error) {
 		types, err := e.awaitDescription(sql, ok)
 		if err != nil && ok && !suggestsOtherTypes(code(err)) { // a short outage only pauses calls
 			types, err = known.types, nil

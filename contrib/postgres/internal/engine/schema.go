@@ -93,7 +93,7 @@ func (e *Engine) addViews(ctx context.Context) error {
 	return nil
 }
 
-func refuse(format string, args ...any) error { //lint:any as fmt.Errorf
+func refuse(format string, args ...any) error {
 	return marked{fmt.Errorf(format, args...), external.ErrRefused}
 }
 

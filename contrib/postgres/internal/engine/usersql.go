@@ -22,7 +22,7 @@ func (e *Engine) Insert(identity uint64, row external.Put) usersql.Insert {
 	return usersql.Insert{
 		SQL: e.named(`INSERT INTO @rows (table_id, key, slot, version, value)
 			SELECT $1::bigint, $2::bytea, $3::integer, 1, $4::bytea FROM @schema WHERE version = 1 AND id = $5`),
-		Args: []any{int64(row.Table), row.Bytes, int32(row.Slot), row.Value, int64(identity)}, //lint:any as pgx
+		Args: []any{int64(row.Table), row.Bytes, int32(row.Slot), row.Value, int64(identity)},
 	}
 }
 

@@ -27,9 +27,9 @@ func version(attempt byte, size int) []byte {
 	return data
 }
 
-func partsWith(r Renderer) []any { //lint:any the arguments of service.Main
+func partsWith(r Renderer) []any {
 	provide := service.Provide(func(context.Context, *service.Service) (Renderer, error) { return r, nil })
-	return []any{buckets, reports, provide, servicetest.FewShards()} //lint:any as above
+	return []any{buckets, reports, provide, servicetest.FewShards()}
 }
 
 func changingReports(size int) Renderer {

@@ -48,7 +48,7 @@ func (hello) Cast(*patient, *banyan.Self) error { return nil }
 type fail struct{}
 
 // Info fails.
-func (p *patient) Info(_ *banyan.Self, m any) error { //lint:any the runtime's messages
+func (p *patient) Info(_ *banyan.Self, m any) error {
 	if _, ok := m.(fail); ok {
 		return errors.New("out of paper")
 	}
