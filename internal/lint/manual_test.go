@@ -15,7 +15,7 @@ var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
 // inManual reports whether a file is in a directory that has pages of the manual.
 func inManual(name string) bool {
-	return strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "examples/") || name == "test/README.md" || name == "README.md"
+	return strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "examples/") || name == "README.md"
 }
 
 // TestCodeInPages checks that each Go block of the manual appears, line by line, in a Go file of this repository, and

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package model runs random programs and checks them against the behaviors listed in test/README.md.
+// Package model runs random programs and checks them against the documented behavior of processes, tables and names.
 //
 // A seed generates a program: several nodes, processes that call, cast, link, monitor, exit and time out, and tables,
 // groups and names. Methods of the program's own types panic at random, and with the build tag pausepoints, goroutines
