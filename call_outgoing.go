@@ -30,6 +30,9 @@ func (o *outgoing) undelivered(to string, err error) error {
 	if o.rec.kind == kindCall {
 		op = "call"
 	}
+	if o.rec.own && !o.rec.foreign {
+		return &OpError{Op: op, To: to, What: o.rec.what(), Err: undelivered(err)}
+	}
 	return undeliveredOp(op, to, o.value(), err)
 }
 

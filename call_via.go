@@ -130,9 +130,7 @@ func (o *outgoing) callVia(ctx context.Context, opts []CallOption) (parcel, erro
 		if s := turn.StamperOf(o.dest); s != nil {
 			return o.callStamped(ctx, n, s, opts, until)
 		}
-		if o.wantsTiming(n) {
-			defer o.recordLatency(n, time.Now())
-		}
+		defer o.endTiming(o.startTiming(n))
 	}
 	return o.callAttempts(ctx, n, opts, until, nil)
 }

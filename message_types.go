@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
+	"unicode"
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/audit"
@@ -33,6 +34,7 @@ type record struct {
 	own              bool    // see isOwnMessage
 	audited          bool    // it is an audit.Request
 	system           bool    // it is the record of system messages
+	plumbing         bool    // one of Banyan's unexported types without a label, whose name means nothing to a user
 	ofPlace          bool    // see turn.Message
 	annotationOffset uintptr // casts only; in an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
@@ -254,6 +256,10 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())
 	r.asType.r, r.own = r, isOwnMessage(t)
+	if labeled, ok := reflect.Zero(t).Interface().(turn.Labeled); ok && r.own {
+		r.name = labeled.MessageLabel()
+	}
+	r.plumbing = r.own && t.Name() != "" && unicode.IsLower(rune(t.Name()[0])) && r.name == t.String()
 	r.ofPlace = t.PkgPath() == "github.com/banyan-go/banyan/place"
 	r.audited = t.Implements(reflect.TypeFor[audit.Request]())
 	r.foreign = r.server == foreignType
@@ -261,6 +267,14 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 		r.wire.Store(&wireName{})
 	}
 	return r
+}
+
+// what names the message in an OpError.
+func (r *record) what() string {
+	if r.plumbing {
+		return ""
+	}
+	return r.name
 }
 
 // typeName names the message in e for a log: the dynamic type if it was sent through an interface.

@@ -42,10 +42,7 @@ func (m *member) readDisk(now time.Time, speed *diskspeed.Judge) []alarmhook.Rea
 	}
 	free := internals{}.FreeSpace(m.db.DB)
 	list := append(alarms.FreeSpace(free), alarms.LowSpace(free, internals{}.DiskSize(m.db.DB))...)
-	typical, last, pending := internals{}.SyncTime(m.db.DB)
-	if max(typical, last) >= diskspeed.RecoveredSync {
-		internals{}.ProbeSync(m.db.DB)
-	}
+	typical, pending := internals{}.SyncTime(m.db.DB)
 	speed.Observe(now, max(typical, pending), pressure.Of(m.node).Delay())
 	if speed.Slow() {
 		list = append(list, alarms.SlowDisk(max(typical, pending))...)

@@ -15,7 +15,7 @@ import (
 var (
 	// ErrConflict: until the context ended, what the transaction had read was changed by others each time. Nothing was done. Try again
 	// later; if it comes often, read fewer rows, or narrower ranges.
-	ErrConflict = errors.New("the transaction was overtaken by others")
+	ErrConflict = errors.New("the transaction conflicted with concurrent writes")
 	// ErrNoQuorum: until the context ended, no leader with a majority could be found. Nothing was done; try again.
 	ErrNoQuorum = twophase.ErrNoQuorum
 	// ErrUnknown: the context ended, or the database stopped, while the commit was under way. It may have been done. The error is an *UnknownError, whose ID

@@ -153,8 +153,15 @@ func lastActivationOf(self *banyan.Self) *activation {
 }
 
 // spawnOptions makes the process that is spawned with them the activation's.
-func (a *activation) spawnOptions(name string) []banyan.SpawnOption {
-	return []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), banyan.Leftovers(a.keep)}
+func (a *activation) spawnOptions(name string, more ...banyan.SpawnOption) []banyan.SpawnOption {
+	own := []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), banyan.Leftovers(a.keep)}
+	return append(own, more...)
+}
+
+// logCrashes says in the record of a crash what happens next. Without it, the record would call the process
+// unsupervised.
+func logCrashes(node *banyan.Node, outcome string) banyan.SpawnOption {
+	return banyan.OnCrash(func(r banyan.CrashReport) { r.Log(logqueue.Of(node), outcome) })
 }
 
 // Attach implements turn.Gate.

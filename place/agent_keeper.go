@@ -269,7 +269,7 @@ func (k *keeper) begin(self *banyan.Self) {
 // launch calls the child's start function. A panic in it is the child's failure.
 func (k *keeper) launch(self *banyan.Self, a *activation) (pid banyan.PID, err error) {
 	c := k.c
-	opts := append(a.spawnOptions(c.d.name), banyan.Linked(), banyan.Supervised(c.seen))
+	opts := a.spawnOptions(c.d.name, banyan.Linked(), banyan.Supervised(c.seen))
 	if p := guard.Call(func() { pid, err = c.spec.Start(self, opts...) }); p != nil {
 		return banyan.PID{}, &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}

@@ -311,7 +311,7 @@ func (m wakeForProcess) send(ctx context.Context, to keyShard) (pid banyan.PID, 
 		pid, err = banyan.Call(ctx, to, wakeEntity{m.Key})
 	}
 	if late, ok := err.(*banyan.OpError); ok && errors.Is(err, banyan.ErrTimeout) && !errors.Is(late, ErrNowhere) {
-		err = fmt.Errorf("its constructor has not returned, its state is being loaded or saved, or its node does not answer: %w", banyan.ErrTimeout)
+		err = fmt.Errorf(`it is taking too long (check its constructor, and "banyan alarms"): %w`, banyan.ErrTimeout)
 	}
 	return pid, err
 }

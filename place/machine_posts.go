@@ -127,6 +127,8 @@ func (h *heldPosts) add(id store.Delivery) *heldPost {
 // postCopy is the event that stands for a postponed post.
 type postCopy[S any] delivery[S]
 
+func (postCopy[S]) MessageLabel() string { return "postponed post" }
+
 func (postCopy[S]) ofProcess() {}
 
 func (c postCopy[S]) delivery() store.Delivery { return c.Post.delivery() }

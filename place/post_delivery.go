@@ -48,6 +48,8 @@ func (m postCall) delivery() store.Delivery { return store.Delivery{Stream: m.St
 // banyan.Idempotent, because the courier must see each death of a receiver's node.
 type delivery[S any] struct{ Post postCall }
 
+func (delivery[S]) MessageLabel() string { return "post" }
+
 // deliverer sends a delivery to the process of a declaration with the given key. isNew is false for a repeat,
 // except from an earlier release.
 type deliverer func(ctx context.Context, key string, m postCall, timeout time.Duration) (isNew bool, _ error)

@@ -70,6 +70,8 @@ type reminderTick[S any] struct{ Number uint64 }
 
 func (reminderTick[S]) ofProcess() {}
 
+func (reminderTick[S]) MessageLabel() string { return "reminder" }
+
 func (m reminderTick[S]) Cast(_ S, self *banyan.Self) error {
 	if a := activationOf(self); a != nil {
 		return a.reminderSet().fire(m.Number)

@@ -405,7 +405,7 @@ func (s *shard) start(e *entity, why purpose) {
 			err = banyan.ErrNormal // nothing needs a process, so the constructor does not run
 		}
 		if err == nil {
-			_, err = s.kind.d.spawn(s.p.node, a.spawnOptions(s.local.uniqueName(e.key))...)
+			_, err = s.kind.d.spawn(s.p.node, a.spawnOptions(s.local.uniqueName(e.key), s.p.entityCrashes)...)
 		}
 		if err != nil {
 			a.Exit(err)

@@ -55,6 +55,8 @@ func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S,
 // pidQuery is how a member finds a singleton or a shard for a client: its own reference has only a name.
 type pidQuery[S any] struct{}
 
+func (pidQuery[S]) MessageLabel() string { return "lookup" }
+
 func (pidQuery[S]) Idempotent() bool { return true }
 func (pidQuery[S]) ReadOnly() bool   { return true }
 

@@ -268,7 +268,7 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 			break
 		}
 		starts = append(starts, time.Now())
-		_, startErr := s.d.spawn(self, a.spawnOptions(s.d.name)...)
+		_, startErr := s.d.spawn(self, a.spawnOptions(s.d.name, logCrashes(self.Node(), "the singleton restarts"))...)
 		s.start.Store(nil)
 		failed++
 		if startErr == nil {

@@ -223,19 +223,6 @@ func (a *agent) interrupt(c *child, late bool) (done bool) {
 	return true
 }
 
-// retire stops a process after the messages that are queued, and after the replies that it has deferred.
-type retire[S any] struct{}
-
-// Cast stops the process, or tries again later.
-func (m retire[S]) Cast(_ S, self *banyan.Self) error {
-	if hooks.Owed(self) > 0 {
-		banyan.CastAfter[S](self, stopPoll, m)
-		return nil
-	}
-	self.Stop(banyan.ErrShutdown)
-	return nil
-}
-
 // shutdownOf returns how long a child may take to stop. It is 0 for supervisor.Kill.
 func shutdownOf(spec supervisor.Spec) time.Duration {
 	const century = 100 * 365 * 24 * time.Hour

@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/retire"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -57,7 +58,7 @@ func New[S, A any](
 		if err != nil {
 			return err
 		}
-		return banyan.Cast(banyan.NoWait(self), ref, retire[S]{})
+		return banyan.Cast(banyan.NoWait(self), ref, retire.Request[S]{})
 	}
 	r.d.readOptions(r.d.child("", nil, nil))
 	return r

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/restart"
+	"github.com/banyan-go/banyan/internal/retire"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -132,7 +133,7 @@ func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, erro
 			if err != nil {
 				return err
 			}
-			return banyan.Cast(banyan.NoWait(self), ref, retire[S]{})
+			return banyan.Cast(banyan.NoWait(self), ref, retire.Request[S]{})
 		},
 	}
 	for _, o := range opts {

@@ -8,9 +8,9 @@ import (
 	"reflect"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/retire"
 )
 
 // registered are the constructors of pools, by name.
@@ -42,23 +42,7 @@ func Register[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	banyan.RegisterSpawn(name, func(ctx context.Context, self *banyan.Self) (S, error) {
 		return c.start.Load().(func(context.Context, *banyan.Self) (S, error))(ctx, self)
 	})
-	banyan.RegisterCast[retire[S]]("banyan_retire")
-}
-
-// retire ends a worker once it has handled all that was queued before, and has given the replies that it has deferred.
-type retire[S any] struct{}
-
-// retireAgain is when a worker that owes replies looks again whether it may end.
-const retireAgain = 100 * time.Millisecond
-
-// Cast ends it, in good order. One that goes on owing is ended by its pool: see stopTimeout.
-func (m retire[S]) Cast(_ S, self *banyan.Self) error {
-	if info, _ := self.Node().Info(self.PID()); info.Owed > 0 {
-		banyan.CastAfter[S](self, retireAgain, m)
-		return nil
-	}
-	self.Stop(banyan.ErrShutdown)
-	return nil
+	banyan.RegisterCast[retire.Request[S]]("banyan_retire")
 }
 
 func init() {

@@ -29,6 +29,12 @@ func (l *logText) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
+func (l *logText) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
 func (l *logText) count(what string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -33,10 +33,7 @@ func othersAreFaster(own time.Duration, others []time.Duration, peers int) bool 
 // CheckDiskSpeed measures, and reports whether the node should be drained. Call it once a second. Unlike the database's
 // alarm, it compares the disk with those of the other nodes, because a drain helps nobody if all disks are slow.
 func (s *Set) CheckDiskSpeed(ctx context.Context) bool {
-	typical, last, pending := dbHooks.SyncTime(s.db)
-	if max(typical, last) >= diskspeed.RecoveredSync {
-		dbHooks.ProbeSync(s.db)
-	}
+	typical, pending := dbHooks.SyncTime(s.db)
 	if pending >= hungSync || typical >= diskspeed.RecoveredSync && !s.hasFasterPeers(ctx, typical) {
 		typical = 0
 	}
