@@ -58,7 +58,8 @@
 //   - A call returns a reply, the server's error, [ErrNotDelivered] (safe to retry), or [ErrDied] or a timeout (the
 //     call may have been handled). Late replies are dropped and counted.
 //   - Bounds: mailboxes are limited in messages and bytes, and the node in queued bytes. A message that does not fit is
-//     an error for the sender, or a dead letter if the sender is on another node.
+//     an error for the sender. A cast or plain message from another node is dropped instead, and counted in
+//     [Stats.DroppedCasts].
 //
 // A running handler cannot be interrupted. A killed process is immediately dead to all others, but its goroutine runs
 // until the handler returns. [Node.Stuck] lists such processes.

@@ -124,7 +124,8 @@ func (m Message) Keep(self *Self) (Message, error) {
 	return Message{e, true}, nil
 }
 
-// Drop counts a message that will not be handled as a dead letter. A kept call that is Abandoned is owed no more.
+// Drop discards a message that will not be handled, and counts it in [Stats.DeadLetters]. A kept call that is
+// Abandoned is owed no more.
 func (m Message) Drop(self *Self) {
 	self.node.deadLetters.Add(1)
 	if m.kept && m.Abandoned() {

@@ -80,7 +80,7 @@ func (p *Self) Inherit(list []Leftover) {
 	}
 }
 
-// envelopeOf wraps a leftover. One that the process cannot handle is counted as a dead letter.
+// envelopeOf wraps a leftover. One that the process cannot handle is dropped and counted.
 func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 	if l.rec != nil && (l.rec.server == p.kind.server || p.kind.server != nil && p.kind.server.AssignableTo(l.rec.server)) {
 		e = envelope{rec: l.rec, ptr: l.rec.msg.address(l.Note)}

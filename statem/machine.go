@@ -72,9 +72,9 @@ type Option func(*options)
 
 type options struct{ limits banyan.Limits }
 
-// Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it a call is answered
-// ErrTooManyPostponed, and a note or plain message is a dead letter, with one log record. Calls whose callers have given
-// up make room.
+// Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it a call is
+// answered ErrTooManyPostponed, and a cast or plain message is dropped, with one log record. Calls whose callers
+// have given up make room.
 func Postponed(l banyan.Limits) Option { return func(o *options) { o.limits = l } }
 
 // In gives a machine that begins in a state, to be embedded.

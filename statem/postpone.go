@@ -72,7 +72,7 @@ func (e *engine[St]) sweep() {
 	})
 }
 
-// drop counts an event that does not fit as a dead letter.
+// drop discards and counts an event that does not fit.
 func (e *engine[St]) drop(event banyan.Message) {
 	event.Drop(e.self)
 	e.dropped++
