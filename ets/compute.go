@@ -7,6 +7,8 @@ import "time"
 // Compute reads, changes and writes one row at one moment: f gets what is there and gives what is to be there; with keep
 // false the row is deleted. It gives what f gave. Nobody else reads or writes that part of the table meanwhile, so f must be
 // short, must not use the table, and must not keep what it gets. f is called once. If it panics the row stays as it is.
+//
+// The row's expiry is reset to the table's [TTL]. In a table without one, a row of InsertFor becomes permanent.
 func (t Table[K, V]) Compute(k K, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
 	return computeRow(t, "compute", k, t.core.ttl, false, f)
 }
@@ -67,6 +69,7 @@ func reserved[K comparable, V any](c *core[K, V], f func() (V, error)) (v V, err
 }
 
 // Update changes a row that exists, as Compute does, and reports whether it did (ets:update_element).
+// Like Compute, it resets the row's expiry: in a table without a [TTL], a row of InsertFor becomes permanent.
 func (t Table[K, V]) Update(k K, f func(v V) V) (updated bool, err error) {
 	_, updated, err = computeRow(t, "update", k, t.core.ttl, true, func(old V, _ bool) (V, bool) { return f(old), true })
 	return updated, err

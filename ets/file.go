@@ -55,6 +55,8 @@ func (r Reader[K, V]) Save(path string) error {
 // Load inserts the rows of a file that Save wrote, as Insert does. Before the first of them the whole file is read once and
 // its checksums are compared; ErrCorrupt, or ErrTableType if it holds other types or another kind of table, leave the table
 // as it is. It gives the number of rows. Load only files that you trust: gob is not made for hostile input.
+//
+// Loaded rows get the table's [TTL]. In a table without one they are permanent, even those that InsertFor had stored.
 func (t Table[K, V]) Load(path string) (n int, err error) {
 	if !t.write.ok() {
 		return 0, t.info.void("load")

@@ -28,6 +28,9 @@ func (t Table[K, V]) Insert(k K, v V) error {
 
 // InsertFor is Insert for a row that expires: afterwards it is not seen any more, and swept within seconds. ttl must be
 // above 0.
+//
+// A later Insert, Update, Compute or Load of the row replaces its expiry with the table's [TTL]. In a table without
+// one, the row becomes permanent.
 func (t Table[K, V]) InsertFor(k K, v V, ttl time.Duration) error {
 	return insertRow(t, k, v, max(ttl, 1))
 }
