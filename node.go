@@ -236,7 +236,7 @@ type Stats struct {
 	Expired     uint64 // calls dropped unserved: their deadline was over
 	Late        uint64 // replies that came too late and were dropped
 	Unhandled   uint64 // messages to servers without Info
-	DeadLetters uint64 // messages dropped, such as those lost with a process or refused from other nodes; none is stored
+	DeadLetters uint64 // messages dropped, not stored: lost with a process, or refused
 	Overflows   uint64 // messages refused because a mailbox or the budget was full
 	// DroppedCasts counts those of Overflows that came from other nodes, and whose senders got no error.
 	DroppedCasts uint64

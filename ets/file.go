@@ -56,7 +56,7 @@ func (r Reader[K, V]) Save(path string) error {
 // its checksums are compared; ErrCorrupt, or ErrTableType if it holds other types or another kind of table, leave the table
 // as it is. It gives the number of rows. Load only files that you trust: gob is not made for hostile input.
 //
-// Loaded rows get the table's [TTL]. In a table without one they are permanent, even those that InsertFor had stored.
+// Loaded rows get the table's [TTL]. In a table without one they are permanent, even those of InsertFor.
 func (t Table[K, V]) Load(path string) (n int, err error) {
 	if !t.write.ok() {
 		return 0, t.info.void("load")
