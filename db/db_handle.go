@@ -4,7 +4,7 @@ package db
 
 import "github.com/banyan-go/banyan/db/internal/liveness"
 
-// DB is an open database.
+// DB is an open database, as returned by [Open] and [Start]. It is safe for concurrent use.
 type DB struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant

@@ -33,6 +33,6 @@ func (c *changes) tell() {
 	}
 }
 
-// Changes gives a latch that opens when this node hears of any change of a name's holder, the end of a node's life
-// included. Ask for it before WhereIs: then none is missed. It may open without a reason.
+// Changes returns a latch that opens when this node next learns that the holder of any name has changed, including
+// when a node is declared down. To miss no change, call it before [Names.WhereIs]. The latch may open spuriously.
 func (n *Names) Changes() *banyan.Latch { return databaseOf(n.db).names.changes.wait() }

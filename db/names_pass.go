@@ -9,10 +9,12 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Pass gives a name that a process of this node holds to another process, of whichever node, in one transaction. The
-// token is not valid from the moment of the call. give hands the voucher on, and returns nil when the other one has
-// called Take with it. When it fails, the error is returned, and the name is given back soon, unless it was taken all
-// the same. ErrNoName: nobody here holds it.
+// Pass transfers a name that a process of this node holds to another process, on any node, in one transaction. The
+// current token becomes invalid as soon as Pass is called.
+//
+// Pass calls give with a voucher. give must deliver it to the new holder, and return nil once that has called
+// [Names.Take]. If give fails, Pass returns its error, and the name is released shortly afterwards unless Take has
+// succeeded anyway. Pass returns [ErrNoName] if no process of this node holds the name.
 func (n *Names) Pass(name string, give func(voucher uint64) error) error {
 	n.mu.Lock()
 	held := n.void(func(h *holding) bool { return h.name == name })
@@ -33,8 +35,9 @@ func (n *Names) Pass(name string, give func(voucher uint64) error) error {
 	return nil
 }
 
-// Take is Register with a voucher of Pass: the process has the name after the one that gave it, and nobody in between.
-// The error is ErrStale when the voucher is void: the name was given back, or somebody else has it.
+// Take is like [Names.Register], but redeems a voucher from [Names.Pass], so that pid succeeds the previous holder
+// with no other holder in between. It returns [ErrStale] if the voucher is no longer valid, because the name has
+// been released or has another holder.
 func (n *Names) Take(ctx context.Context, name string, pid banyan.PID, voucher uint64) (Token, error) {
 	if voucher == 0 {
 		return Token{}, fmt.Errorf("db: name %q: voucher 0: %w", name, ErrStale)

@@ -12,19 +12,24 @@ import (
 	"time"
 )
 
-// Convert gives a table other types of keys or values, or other options: f makes the new rows of the old ones. It is
-// for types that have changed so that the stored rows cannot be read by them any more, as ErrType says. Call it before
-// NewTable, each time the program starts: when it has been done it does nothing. It detects that by the name of the
-// value type: if the name stays the same, pass a new one with [ValueType], to Convert and to NewTable.
+// Convert migrates a table to new key or value types, or to new options, by calling f for each stored row. Use it
+// when a type has changed so that [NewTable] fails with [ErrType].
+//
+// Call Convert before NewTable each time the program starts. It does nothing if the table is already converted,
+// which it detects by the name of the value type. If that name stays the same, pass a new one with [ValueType], to
+// both Convert and NewTable.
 //
 //	err := db.Convert(ctx, d, "orders", func(r db.Row[string, orderOfMay]) db.Row[string, Order] {
 //		return db.Row[string, Order]{r.Key, Order{Cents: r.Value.Euros * 100}}
 //	})
 //
-// While it runs nobody can use the table: transactions of programs that have it open end with ErrNoTable, then and
-// afterwards. The new rows appear all at once. If it is broken off, the table cannot be used until it is called again.
-// Several nodes may call it at a time: the last one converts, and the others wait for it.
-// Errors: ErrNoTable; ErrType, if the stored keys are not K, or two rows get one key.
+// The table is unavailable during the conversion, and the new rows appear atomically. Transactions on handles that
+// were opened earlier fail with [ErrNoTable], both during the conversion and after it. If Convert is interrupted,
+// the table stays unavailable until Convert is called again. Several nodes may call it concurrently: the last
+// caller converts the table, and the others wait for it.
+//
+// Convert returns ErrNoTable if the table does not exist, and ErrType if the stored keys are not of type K or if f
+// returns the same key for two rows.
 func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row[K, V]) Row[L, W], options ...TableOption) error {
 	if err := convert(ctx, d, name, f, options); err != nil {
 		return fmt.Errorf("db: convert table %q: %w", name, err)

@@ -25,16 +25,17 @@ type Changed struct {
 	Table string
 }
 
-// Subscribe sends the process a [Changed] once at the start, and after each committed change of the table by any node,
-// including its removal. A View that begins after the notice was received sees the change; Dirty may not.
+// Subscribe sends the process a [Changed] message once at the start, and then after each change to the table that
+// any node commits, including dropping it. A [DB.View] that begins after the message was received sees the change;
+// [Table.Dirty] may not.
 //
-// Notices are merged: the next one is held back while the process has not got to the previous one. A notice may also
-// come without a change, as after a failover. Changes that are made while this node has no quorum are reported when it
-// has one again. On PostgreSQL, and while a node of an older release leads a part of the table, a notice comes every
-// second, whether or not anything has changed.
+// Notifications are merged: the next one is held back until the process has reached the previous one. One may also
+// arrive without a change, for example after a failover. Changes that are made while this node has no quorum are
+// reported when it has one again. On PostgreSQL, and while a node of an older release leads a part of the table, a
+// notification arrives every second, whether or not anything has changed.
 //
-// The subscription lasts until stop is called, the process exits, or the database is closed, which causes a last
-// notice. A notice that is already in the mailbox stays there.
+// The subscription lasts until stop is called, the process exits, or the database is closed, which sends a final
+// notification. One that is already in the mailbox stays there.
 func (t *Table[K, V]) Subscribe(self *banyan.Self) (stop func()) { return t.core.subscribe(self) }
 
 func (t *untypedTable) subscribe(self *banyan.Self) (stop func()) {

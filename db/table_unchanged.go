@@ -2,13 +2,14 @@
 
 package db
 
-// Version is what a committed transaction gave the row that it has written, for functions of OnCommit; 0 before. With
-// rows in several groups it is of no use.
+// Version returns the version that the commit assigned to the rows that the transaction wrote, for use with
+// [Table.Unchanged]. Call it in a function passed to [Tx.OnCommit]; before the commit it returns 0. The result is
+// not meaningful if the transaction spans several groups.
 func (tx *Tx) Version() uint64 { return tx.version }
 
-// Unchanged makes a transaction depend on it that a row is still the one that a transaction of that Version has
-// written. Nothing is read for that, so it is for rows that one writer alone changes. If the row is another one, the
-// transaction's function runs again: it must read the row then.
+// Unchanged makes the commit of tx conditional on the row with key k still having the given version, a result of
+// [Tx.Version]. It does not read the row, which suits rows that have a single writer. If the row has changed, the
+// transaction's function runs again, and must then read the row instead.
 func (t *Table[K, V]) Unchanged(tx *Tx, k K, version uint64) error {
 	return t.core.unchanged(tx, t.at(k), version)
 }
