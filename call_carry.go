@@ -15,17 +15,18 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 )
 
-// Carry declares that the context value under key travels with messages. Call it at start-up on every node, with the
-// same name:
+// Carry declares that the context value stored under key is propagated with messages. Call it at startup on every
+// node, with the same name:
 //
 //	func init() { banyan.Carry[string]("request_id", requestIDKey{}) }
 //
-// If the context of a call or cast has a non-empty T under key, then self.Value(key) returns it in the handler, and the
-// handler's own calls and casts pass it on. Package place stores it with posts, jobs and reminders. It is not sent to
-// Erlang, or to nodes of an earlier release.
+// If the context of a call or cast has a non-empty T under key, then self.Value(key) returns it in the handler,
+// and the handler's own calls and casts pass it on. Package place stores it with posts, jobs and reminders. It is
+// not sent to Erlang, or to nodes of an earlier release.
 //
-// The names and the URL-escaped values of one message may have 4 KiB together; beyond that the message is not sent. A
-// name has up to 64 of a to z, 0 to 9, _, . and -. Carry panics if it is invalid or declared twice.
+// The names and URL-escaped values of one message are limited to 4 KiB in total; a message that exceeds the limit
+// is not sent. A name consists of up to 64 lowercase ASCII letters, digits, underscores, dots and hyphens. Carry
+// panics if the name is invalid or already declared, or if key is nil or not comparable.
 func Carry[T ~string](name string, key any) {
 	if key == nil || !reflect.TypeOf(key).Comparable() {
 		panic("banyan: Carry " + name + ": the key must be comparable and not nil")
@@ -36,19 +37,22 @@ func Carry[T ~string](name string, key any) {
 	})
 }
 
-// Carried returns the values of ctx that travel with messages, in a form that can be stored. See [Carry].
+// Carried returns the values of ctx that were declared with [Carry], encoded as a string that can be stored.
+// [WithCarried] restores them.
 func Carried(ctx context.Context) (string, error) {
 	set, err := carry.From(ctx)
 	return string(set), err
 }
 
-// WithCarried returns ctx with a result of [Carried] in place of its own carried values. Use it to continue work in a
-// later turn under the trace and the tenant that began it.
+// WithCarried returns a context derived from ctx whose carried values are replaced by those in carried, a result
+// of [Carried]. Use it to continue work in a later turn with the values, such as the trace and tenant, that began
+// it.
 func WithCarried(ctx context.Context, carried string) context.Context {
 	return carry.Set(carried).Into(carry.Without(ctx))
 }
 
-// Logger returns the node's logger with the process, and with the values that the current message has carried.
+// Logger returns the node's logger, with attributes for the process and for the values that the current message
+// carries. See [Carry].
 func (p *Self) Logger() *slog.Logger {
 	attrs := append(carry.Attrs(p), slog.String("process", p.title()))
 	return slog.New(p.node.logger.Handler().WithAttrs(attrs))

@@ -16,8 +16,8 @@ import (
 // (the edge chasing of Chandy, Misra and Haas). A probe that comes round fails the call at which it began. Only a call
 // that is still queued is failed, so it has had no effect. Of several such calls in a cycle, that of the lowest pid is.
 
-// ErrCallCycle is the error of a call to a server that is waiting, directly or through others, for the caller. Its text
-// names the processes. It is also ErrNotDelivered.
+// ErrCallCycle is returned by a call that would deadlock, because the server is waiting for the caller, directly
+// or through other processes. The error text lists the processes. The error also matches [ErrNotDelivered].
 var ErrCallCycle = errors.New("call cycle")
 
 const (

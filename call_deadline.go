@@ -56,14 +56,14 @@ func (n *Node) parentDeadline(ctx context.Context, from caller) int64 {
 	return math.MaxInt64
 }
 
-// CallOption changes one call.
+// A CallOption configures a single call. See [Timeout].
 type CallOption interface{ callOption() }
 
 type callTimeout time.Duration
 
 func (callTimeout) callOption() {}
 
-// Timeout bounds one call in place of the context's deadline and the node's default.
+// Timeout sets the timeout of a call. It overrides the context's deadline and the node's default timeout.
 func Timeout(d time.Duration) CallOption { return callTimeout(d) }
 
 // withinCtx carries a duration, which becomes a deadline at the call.
@@ -81,6 +81,7 @@ func (w *withinCtx) Deadline() (time.Time, bool) {
 	return t, true
 }
 
-// Within is a context whose calls must each be answered within d. Unlike context.WithTimeout it holds no timer and has
-// nothing to cancel; its Done does not close by itself. Use it for Call and Cast only.
+// Within returns a context that limits each call made with it to d, or to the deadline of ctx if that is sooner.
+// Unlike [context.WithTimeout], it starts no timer and needs no cancel function: its Done channel is that of ctx.
+// Use it only with [Call] and [Cast].
 func Within(ctx context.Context, d time.Duration) context.Context { return &withinCtx{ctx, d} }

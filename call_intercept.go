@@ -14,32 +14,39 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
-// An Interceptor runs around the sending and around the handling of each of the program's calls, casts, posts,
-// reminders and jobs. Banyan's own messages and those of [Send] are not intercepted.
+// An Interceptor is middleware that wraps both the sending and the handling of the program's calls, casts, posts,
+// reminders and jobs. Install it with [WithInterceptor]. Banyan's own messages and those of [Send] are not
+// intercepted.
 //
-// To go on, it calls next once, on its own goroutine, with ctx or a context derived from it. The values of that context
-// are what a sender carries, and what a handler finds in self. To refuse, it returns an error without calling next: a
-// sender or caller gets the error, a cast is dropped and logged, and a post, reminder or job is retried. An error of
-// next cannot be hidden. If the interceptor fails after next has succeeded, a call, post, reminder or job fails with
-// that error. A panic of next cannot be hidden either: the process crashes even if the interceptor recovers.
+// To proceed, an interceptor calls next once, on the same goroutine, with ctx or a context derived from it. At the
+// sender, that context supplies the values that the message carries. At the receiver, it supplies the values that
+// the handler finds in self.
 //
-// A call that the runtime resends is sent once, and may be handled more than once.
+// To reject a message, an interceptor returns an error without calling next. A sender or caller then gets the
+// error, a received cast is dropped and logged, and a post, reminder or job is retried.
+//
+// An interceptor cannot suppress an error from next. If it returns an error after next has succeeded, a call,
+// post, reminder or job fails with that error. It cannot suppress a panic in next either: the process crashes even
+// if the interceptor recovers.
+//
+// A call that the runtime resends is intercepted once at the sender, but may be handled more than once.
 type Interceptor func(ctx context.Context, s Step, next func(context.Context) error) error
 
-// Step describes what an [Interceptor] runs around.
+// Step describes the operation that an [Interceptor] wraps.
 type Step struct {
 	Handling bool   // false at the sender
 	Kind     string // "call", "cast", "post", "reminder", "job", or "step" of a workflow
-	// To names the receiver: kind/key for an entity, or else the name of the process or job, or a pid. It is "" if the
-	// sender has several receivers or a router.
+	// To names the receiver: kind/key for an entity, and otherwise the name of the process or job, or a pid.
+	// It is empty if the sender addresses several receivers or a router.
 	To string
 	// Message is the message, or the argument of a job. It must not be changed, or kept after the interceptor returns.
 	Message any
-	// Queued is how long a call or cast has waited in the mailbox, or 0 if that is not known.
+	// Queued is how long a call or cast waited in the mailbox, or 0 if that is unknown.
 	Queued time.Duration
 }
 
-// WithInterceptor adds an interceptor to the node. The first one is the outermost.
+// WithInterceptor adds an interceptor to the node. If the option is given several times, the first interceptor is
+// the outermost.
 func WithInterceptor(i Interceptor) Option {
 	return option(func(c *config) {
 		outer := c.interceptor
@@ -191,7 +198,8 @@ func (internals) Intercept(ctx context.Context, handling bool, kind, to string, 
 	return Intercept(ctx, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
 }
 
-// Intercept runs f inside the interceptors of the node of ctx, for work that is not a message.
+// Intercept runs f inside the interceptors of the node that ctx belongs to, and passes s to them. Use it for work
+// that is not a message. If there is no node or no interceptor, it calls f directly.
 func Intercept(ctx context.Context, s Step, f func(context.Context) error) error {
 	var i Interceptor
 	if n := nodeOf(ctx); n != nil {

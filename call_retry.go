@@ -9,13 +9,16 @@ import (
 	"time"
 )
 
-// CallRetry is Call, made again as long as that can help and cannot do harm: when nobody has handled the query
-// because the server or its node is not there or has no room, and when the link broke in the call of an Idempotent
-// query. It pauses between tries, first for 10 ms, then for twice as long each time, up to a second. All tries share
-// one deadline, which is that of a single Call; the error is that of the last try.
+// CallRetry is like [Call], but retries when that is safe and may succeed:
 //
-// A Ref is one process, which does not come back: use a name. Processes of package place need no CallRetry, for Call
-// waits for them.
+//   - The query was not delivered, because the server or its node was unavailable or had no capacity.
+//   - The connection was lost during the call, and the query is [Idempotent].
+//
+// The delay between attempts starts at 10 ms and doubles, up to one second. All attempts share one deadline, the
+// same as for a single Call. CallRetry returns the error of the last attempt.
+//
+// Address the server by name: a [Ref] identifies one process, so the call is not retried once that process has
+// exited. Processes of package place do not need CallRetry, because Call waits for them.
 func CallRetry[S, R any, Q Query[S, R]](ctx context.Context, to Dest[S], q Q, opts ...CallOption) (R, error) {
 	rec := callRecord[S, R, Q]()
 	ref, isRef := to.(Ref[S])

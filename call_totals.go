@@ -4,15 +4,15 @@ package banyan
 
 import "sync/atomic"
 
-// CallTotals are how the calls have ended that were made on a node, to servers there and elsewhere. A call to a name
-// that nobody has is none.
+// CallTotals counts the calls made from a node, to local and remote servers, by outcome. A call to a name that is
+// not registered is not counted.
 type CallTotals struct {
-	Answered     uint64 // there was a reply
-	Refused      uint64 // the server answered with an error
-	TimedOut     uint64 // there was no reply in time
-	NotDelivered uint64 // no handler has seen them: no such process, a full mailbox, no link
-	Died         uint64 // the server died in them, or the link to its node broke
-	GivenUp      uint64 // the caller's context ended, or the caller
+	Answered     uint64 // the server replied
+	Refused      uint64 // the server returned an error
+	TimedOut     uint64 // no reply arrived before the deadline
+	NotDelivered uint64 // no handler ran: no such process, a full mailbox, or no connection
+	Died         uint64 // the server exited during the call, or the connection to its node was lost
+	GivenUp      uint64 // the caller's context was done, or the caller exited
 }
 
 // callEnds counts the calls that have ended without a reply. Those with one cost nothing: each call knows how often
@@ -67,7 +67,8 @@ func (c *call) used() uint64 {
 	return gen
 }
 
-// CallTotals reads them. It looks at each call that the node keeps: about one for each process that calls.
+// CallTotals returns the node's call counts since it started. Its cost grows with the number of processes that
+// make calls.
 func (n *Node) CallTotals() CallTotals {
 	e := &n.callEnds
 	t := CallTotals{Refused: e.refused.Load(), TimedOut: e.timedOut.Load(), NotDelivered: e.notDelivered.Load(), Died: e.died.Load(), GivenUp: e.givenUp.Load()}

@@ -9,36 +9,36 @@ import (
 	"unsafe"
 )
 
-// Sample is what Samples reads of one process: its counters, and nothing that must be allocated.
+// A Sample holds the counters and status of one process that can be read without allocating. See [Node.Samples].
 type Sample struct {
 	PID      PID
-	Kind     string // the type of its state, or the function of a plain process
-	Runtime  bool   // its type is one of Banyan's own packages
-	Name     Atom   // the first that it is registered under
-	Label    string // the child that it is under its supervisor, see Supervised
+	Kind     string // type of the server's state, or function of a plain process
+	Runtime  bool   // whether Kind belongs to one of Banyan's own packages
+	Name     Atom   // first registered name, if any
+	Label    string // child ID under its supervisor; see [Supervised]
 	Parent   PID
-	Restarts uint64
-	In, Out  uint64
-	Turns    uint64
-	Queue    int
-	Bytes    int64
-	Running  bool // in a handler, or about to be
-	Waiting  bool // in a handler that waits, as for the answer to a call
-	Plain    bool // it has its own goroutine, and runs as long as it lives
+	Restarts uint64 // restarts of that child
+	In, Out  uint64 // messages received and sent
+	Turns    uint64 // messages handled
+	Queue    int    // messages waiting
+	Bytes    int64  // approximate size of the mailbox
+	Running  bool   // in a handler, or scheduled to run one
+	Waiting  bool   // blocked in a handler, for example on a call
+	Plain    bool   // a plain process, which runs on its own goroutine until it exits
 	Started  time.Time
-	// Suspended is a server that waits for Resume. It counts as Running.
+	// Suspended reports whether the server is waiting for [Resume]. A suspended server also counts as Running.
 	Suspended bool
 }
 
-// Samples calls f for each process until it returns false, as Processes does, but allocates nothing: for
-// those who look at all processes again and again. f must not keep s.
+// Samples calls f for each process until f returns false. Unlike [Node.Processes] it does not allocate, so it
+// suits tools that scan all processes repeatedly. The Sample is reused, and f must not retain it.
 func (n *Node) Samples(f func(s *Sample) bool) { n.samples(true, f) }
 
-// BriefSamples is Samples without Name, Label, Parent, Restarts, Started and Suspended. These lie elsewhere in memory,
-// and take most of the time. Complete adds them for the few processes that matter.
+// BriefSamples is like [Node.Samples], but faster. It leaves Name, Label, Parent, Restarts, Started and Suspended
+// zero, because reading them takes most of the time. Use [Node.Complete] to fill them in for selected processes.
 func (n *Node) BriefSamples(f func(s *Sample) bool) { n.samples(false, f) }
 
-// Complete adds to a sample what BriefSamples leaves out, unless its process has ended.
+// Complete fills in the fields of s that [Node.BriefSamples] omits. It does nothing if the process has exited.
 func (n *Node) Complete(s *Sample) {
 	if p := n.procs.get(s.PID); p != nil {
 		p.mu.Lock()
@@ -160,15 +160,17 @@ func (p *Self) startedLocked() time.Time {
 	return p.node.sched.Time(p.ext.began)
 }
 
-// Queued is a message that waits in a mailbox.
+// Queued describes a message in a mailbox. See [Node.Mailbox].
 type Queued struct {
 	Type  string
-	Bytes int // roughly
+	Bytes int // approximate size
 }
 
-// Mailbox lists up to most of the messages that wait for a process, the oldest first. Of those that a server
-// has taken to handle them next some may be handled already. What a plain process has put aside is not
-// listed.
+// Mailbox returns the messages queued for a process of this node, oldest first. The argument most limits their
+// number. It returns nil if there is no such process.
+//
+// A server takes messages in batches, so the result may include some of the current batch that are already
+// handled. It omits the messages that a plain process has skipped in [Self.Receive].
 func (n *Node) Mailbox(pid PID, most int) (list []Queued) {
 	p := n.procs.get(pid)
 	if p == nil {
@@ -197,8 +199,8 @@ func (n *Node) Mailbox(pid PID, most int) (list []Queued) {
 	return list
 }
 
-// Stack is where a process is in its code, as Go prints it; empty if it is idle: an idle server has no
-// goroutine. It stops the world for a moment.
+// Stack returns the goroutine stack trace of a process of this node. It returns "" if there is no such process, or
+// if it is an idle server, which has no goroutine. Stack briefly stops the world.
 func (n *Node) Stack(pid PID) string {
 	p := n.procs.get(pid)
 	if p == nil {

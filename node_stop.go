@@ -15,13 +15,15 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-// Stop stops the node. It calls the functions of AtStop, sends every process the exit signal ErrShutdown, kills those
-// that are left when ctx is done, and closes the connections. If ctx has no deadline, it gets one of 5 s. That time is
-// for all hooks and processes together, whatever their own settings. A hook or a transport that ignores it is abandoned
-// 5 s later.
+// Stop shuts down the node. It runs the hooks registered with [Node.AtStop], sends every process the exit signal
+// [ErrShutdown], kills those that remain when ctx is done, and closes the connections.
 //
-// Afterwards no goroutine of the node runs, except in handlers that do not return. The error and Stuck name those.
-// Another call waits for the first, and returns the same result.
+// If ctx has no deadline, the timeout is 5 seconds. All hooks and processes share that time, regardless of their
+// own settings. A hook or transport that ignores its deadline is abandoned 5 seconds later.
+//
+// When Stop returns, no goroutine of the node is running, except in handlers that have not returned. The error
+// then matches [ErrStuck] and names them, and [Node.Stuck] lists them. Further calls to Stop wait for the first,
+// and return the same result.
 func (n *Node) Stop(ctx context.Context) error {
 	if n.stopBegun.CompareAndSwap(false, true) {
 		n.stopErr = n.stop(ctx)
@@ -32,14 +34,16 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.stopErr
 }
 
-// AtStop has f called when the node stops, before its processes are told to end; the last one registered comes first.
-// Applications use it to stop their trees in order. f must return soon after its ctx ends. If the node is stopping
-// already, or has stopped, f is called at once, by AtStop itself and with a ctx that has ended: what f would have
-// taken back must not stay.
+// AtStop registers f to be called when the node stops, before its processes get the exit signal. Hooks run in
+// reverse order of registration. Package app uses one to stop supervision trees gracefully. f must return promptly
+// once its context is done.
+//
+// If the node is already stopping or has stopped, AtStop calls f itself, with a canceled context, so that the
+// cleanup still happens.
 func (n *Node) AtStop(f func(context.Context)) { n.AtStopUntil(nil, f) }
 
-// AtStopUntil is AtStop for what may be over before the node stops: once over is closed f is not called any more, and
-// the node keeps it no longer than until the next function is given.
+// AtStopUntil is like [Node.AtStop], but closing over cancels the hook. Use it for a resource that may be released
+// before the node stops. The node drops its reference to a canceled hook when the next hook is registered.
 func (n *Node) AtStopUntil(over <-chan struct{}, f func(context.Context)) {
 	hook := stopHook{over, f, n.sched.Time(max(n.sched.Exact(), 1))} // comparable with ProcessInfo.Started
 	n.procs.mu.Lock()

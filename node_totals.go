@@ -10,19 +10,19 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
-// Totals are sums over all processes that a node has had since its start.
+// Totals holds counters summed over all processes that a node has run since it started.
 type Totals struct {
 	Started uint64
-	// Crashed, Killed and Ended are how processes have ended: by an error or panic of their own or of others,
-	// by a kill, in order.
+	// Crashed, Killed and Ended count the processes that have exited: with an error or panic (their own or
+	// another process's), by a kill, and gracefully.
 	Crashed, Killed, Ended uint64
-	// Restarted counts those that were started anew by a supervisor, see Supervised.
+	// Restarted counts the processes that a supervisor started as a restart. See [Supervised].
 	Restarted uint64
 	// In and Out count messages received and sent.
 	In, Out uint64
 }
 
-// Totals reads them. It looks at each process: with 100,000 that takes some milliseconds.
+// Totals returns the node's process counters. It visits every process, which takes a few milliseconds for 100,000.
 func (n *Node) Totals() Totals {
 	n.procs.mu.Lock()
 	t := n.procs.past
@@ -38,8 +38,8 @@ func (n *Node) Totals() Totals {
 	return t
 }
 
-// Past are the sums over the processes that have ended: for those who look at all others anyway, see Samples. Started
-// is zero.
+// Past is like [Node.Totals], but does not visit the running processes: In and Out cover only those that have
+// exited, and Started is zero. It is for callers that already scan the running processes with [Node.Samples].
 func (n *Node) Past() Totals {
 	n.procs.mu.Lock()
 	defer n.procs.mu.Unlock()
@@ -60,17 +60,17 @@ func (t *Totals) addEnd(c counters, reason error) {
 	}
 }
 
-// Crash is one that the node remembers.
+// Crash describes a process that exited abnormally or failed to start. See [Node.Crashes].
 type Crash struct {
 	At          time.Time
 	PID         PID
 	Name        Atom   // registered name, if any
-	Label       string // the child that it was, see Supervised
+	Label       string // child ID under its supervisor; see [Supervised]
 	Kind        string
 	Reason      string
 	LastMessage string // type of the message it was handling, if any
-	Stack       string // of a panic
-	Start       bool   // it did not come up
+	Stack       string // stack trace, if it panicked
+	Start       bool   // whether it failed to start
 }
 
 // The bounds of what is remembered of crashes.
@@ -113,7 +113,7 @@ func (l *crashList) add(r CrashReport, child *Child) {
 	l.next = (l.next + 1) % keepCrashes
 }
 
-// Crashes are the last crashes of the node's processes, at most 64, the newest last.
+// Crashes returns the node's most recent crashes, up to 64, oldest first.
 func (n *Node) Crashes() []Crash {
 	l := &n.crashes
 	l.mu.Lock()

@@ -2,9 +2,11 @@
 
 package banyan
 
-// BeforeReply has f called on the server's own turn whenever a handler has returned, before the reply of a call goes
-// out: what f has written down, the caller can rely on. An error of f ends the server with that reason, and the call
-// with it: its caller gets a ProcessError. A deferred reply (see Defer) does not wait for f. Only for servers.
+// BeforeReply returns an option that calls f in the server's process after each handler returns, and before the
+// reply to a call is sent. A caller that gets a reply can therefore rely on whatever f has stored.
+//
+// If f returns an error, the server exits with that reason, and the caller gets a [ProcessError]. A deferred reply
+// (see [Defer]) does not wait for f. The option applies only to servers.
 func BeforeReply(f func(self *Self) error) SpawnOption {
 	return spawnOption(func(c *spawnConfig) { c.confirm = f })
 }

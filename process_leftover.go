@@ -11,25 +11,28 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
-// Leftover is a note that a server did not come to handle before it ended.
+// A Leftover is a cast that a server had not handled when it exited. See [Leftovers].
 type Leftover struct {
-	Note    any       // points to it
-	Due     time.Time // when a timer of CastAfter was to send it; zero: it waited in the mailbox
+	Note    any       // pointer to the message
+	Due     time.Time // when its [CastAfter] timer was due, or zero if it was in the mailbox
 	rec     *record
 	fired   bool // a timer put it into the mailbox
 	carried carry.Set
 }
 
-// Leftovers has f get the notes that a server leaves when it ends in order: those of its mailbox as they came, then
-// those of timers. Another server may Inherit them. Without it, and after a crash or a kill, they are dropped.
-// Calls are not among them: their callers hear that nobody has seen them. f is called before anybody hears of the
-// end. Only for servers.
+// Leftovers returns an option that passes a server's unhandled casts to f when the server stops gracefully: first
+// those in its mailbox, in arrival order, and then those of pending [CastAfter] timers. Another server can take
+// them over with [Self.Inherit]. f is called before links and monitors are notified, and only if there are such
+// casts.
+//
+// Without this option, and after a crash or a kill, the casts are dropped. Queued calls are not included: they
+// fail with [ErrNotDelivered]. The option applies only to servers.
 func Leftovers(f func([]Leftover)) SpawnOption {
 	return spawnOption(func(c *spawnConfig) { c.leave = f })
 }
 
-// Name is how the note is known on the wire, with the number of its fields: NewLeftover finds it by that. It is
-// empty for a note that RegisterCast was not called for.
+// Name returns the wire name of the message's type and its number of fields, which identify the type to
+// [NewLeftover]. The name is empty if the type was not registered with [RegisterCast].
 func (l Leftover) Name() (name string, fields int) {
 	w := l.rec.wire.Load()
 	switch {
@@ -41,8 +44,9 @@ func (l Leftover) Name() (name string, fields int) {
 	return string(w.tag), w.fields
 }
 
-// NewLeftover is one to read a note into that was left on another node. False: this program has no such note for
-// servers whose state is S.
+// NewLeftover returns a Leftover whose Note points to a new message, into which the caller can decode a cast that
+// was left on another node. name and fields are the results of [Leftover.Name]. ok is false if this program has
+// registered no such cast for servers with state S.
 func NewLeftover[S any](name string, fields int) (l Leftover, ok bool) {
 	return newLeftover(reflect.TypeFor[S](), name, fields)
 }
@@ -60,9 +64,11 @@ func newLeftover(server reflect.Type, name string, fields int) (l Leftover, ok b
 	return l, true
 }
 
-// Inherit gives the process what another server of its kind has left. Called by its constructor, they come before
-// all other messages. What is due later is sent then, unless the process has a timer for such a note already. The
-// bounds of the mailbox do not hold for them.
+// Inherit queues the casts that another server of the same type has left; see [Leftovers]. If the constructor
+// calls it, they are handled before all other messages. Mailbox limits do not apply to them.
+//
+// A cast with a Due time is delivered at that time, unless the process already has its own timer for that message
+// type. A cast that the process has no handler for is dropped.
 func (p *Self) Inherit(list []Leftover) {
 	_, mine := p.mine()
 	first := mine && p.plain == nil && p.starting.Load() != nil

@@ -69,8 +69,9 @@ func (p *Self) atWork() bool {
 	return p.scheduled
 }
 
-// HandOver puts all that was delivered into the mailboxes of those that it is for. A reader calls it before
-// something that may take long: so nobody waits for Run. Run, and whatever else is delivered, do it by themselves.
+// HandOver moves the messages that [Turns.Deliver] has buffered into their receivers' mailboxes. A connection's
+// reader calls it before a slow operation, so that the receivers need not wait for [Turns.Run]. Run, and the
+// delivery of any other signal, do this automatically.
 func (t *Turns) HandOver() { t.handOver(nil) }
 
 // handOver is HandOver by one who calls Run soon, if co is not nil.

@@ -27,9 +27,9 @@ func (h *newLinks) call(log *slog.Logger) {
 	}
 }
 
-// BeforeLink has f called each time that this node has a new link to another one, before anybody can send over it. A
-// process that f kills never does. f holds up the link, so it must return soon, and it must not send. The result ends
-// that.
+// BeforeLink registers f to be called for each new connection to another node, before any process can send on it.
+// A process that f kills therefore never uses the connection. f delays the connection, so it must return promptly,
+// and it must not send messages. Call remove to unregister f.
 func (n *Node) BeforeLink(f func()) (remove func()) {
 	h := &n.newLinks
 	h.mu.Lock()
@@ -42,8 +42,9 @@ func (n *Node) BeforeLink(f func()) (remove func()) {
 	}
 }
 
-// DisconnectFrom is Disconnect for the node of a process: it ends the link, unless it is one to a later start of that
-// node. What the node has sent, and this one has not read yet, is lost. It reports whether there was such a link.
+// DisconnectFrom closes the connection to the node of pid, and reports whether there was one. Unlike
+// [Node.Disconnect], it leaves a connection to another incarnation of that node open, and returns false. Messages
+// that the peer has sent and this node has not yet read are lost.
 func (n *Node) DisconnectFrom(pid PID) bool {
 	l := n.remotes.get(pid.Node)
 	if l == nil || l.Creation() != pid.Creation {

@@ -8,22 +8,23 @@ import (
 	"time"
 )
 
-// Store is a flat set of named objects. Names contain no slash. Its methods are called concurrently, also on several
-// nodes, and must return when ctx is done. Errors must not contain credentials.
+// A Store holds backups as a flat set of named objects. Names contain no slash. Its methods are called
+// concurrently, possibly from several nodes, and must return when ctx is done. Errors must not contain
+// credentials.
 type Store interface {
-	// Put stores everything that r yields, and replaces an object of the same name. The object must not be visible
-	// until it is complete and durable, and never if r fails.
+	// Put stores the contents of r under name, replacing any object of that name. The object must not become
+	// visible until it is complete and durable, and not at all if reading r fails.
 	Put(ctx context.Context, name string, r io.Reader) error
-	// Get opens an object. The reader is valid until ctx is done.
+	// Get opens an object for reading. The reader is valid until ctx is done.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
-	// List returns the objects whose names sort after the given one, in any order. It includes every object whose Put
-	// has returned.
+	// List returns the objects whose names sort after the given name, in any order. It includes every object
+	// whose Put has returned.
 	List(ctx context.Context, after string) ([]Object, error)
 	// Delete removes an object. A missing object is not an error.
 	Delete(ctx context.Context, name string) error
 }
 
-// Object is an entry of a [Store].
+// Object describes an object in a [Store].
 type Object struct {
 	Name     string
 	Size     int64

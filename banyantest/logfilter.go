@@ -7,7 +7,8 @@ import (
 	"log/slog"
 )
 
-// LogFilter writes a node's log record to the test's log only if keep returns true. keep may be called concurrently.
+// LogFilter returns an option that writes a node's log record to the test log only if keep returns true for it.
+// keep may be called concurrently.
 func LogFilter(keep func(node string, r slog.Record) bool) ClusterOption {
 	return clusterOption(func(c *clusterConfig) { c.keep = keep })
 }

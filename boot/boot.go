@@ -25,33 +25,38 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Config describes a node. Every field has a default.
+// Config configures the node that [Start] starts. Every field has a default.
 type Config struct {
-	// Name is name@host. Without a host it is name@127.0.0.1, which only this machine can reach. The default is the
-	// name of the program.
+	// Name is the node's name, in the form name@host. If the host is omitted it is 127.0.0.1, which only this
+	// machine can reach. The default is the name of the program.
 	Name string
-	// Cluster is a name that all nodes share. The default is the name of the program.
+	// Cluster is the cluster's name, which must be the same on all nodes. The default is the name of the
+	// program.
 	Cluster string
-	// CookieFile has the secret that all nodes share. The default is ~/.erlang.cookie, which is created if necessary.
+	// CookieFile is the path of the file with the secret that all nodes share. The default is
+	// ~/.erlang.cookie, which is created if necessary.
 	CookieFile string
-	// Join lists the hosts of other nodes, each with an optional port of gossip. One running node is enough.
+	// Join lists the hosts of other nodes, each with an optional gossip port. One running node is enough.
 	Join []string
-	// Gossip is the address at which the node waits for others to join. The default is port 7946, or for a loopback
-	// name any free port.
+	// Gossip is the address on which the node listens for membership gossip, and through which other nodes
+	// join. The default is port 7946, or any free port if Name has a loopback host.
 	Gossip string
-	// EPMDPort is the port of the port mapper. The default is that of ERL_EPMD_PORT, or else 4369.
+	// EPMDPort is the port of the Erlang port mapper. The default is $ERL_EPMD_PORT, or 4369 if that is not
+	// set.
 	EPMDPort int
-	// TLS is a file like that of Erlang's -ssl_dist_optfile, with which connections between nodes are encrypted. All
-	// nodes need one, or none. The default is no encryption.
+	// TLS is the path of a file in the format of Erlang's -ssl_dist_optfile. If it is set, connections between
+	// nodes are encrypted. Set it on all nodes or on none. The default is no encryption.
 	TLS string
 }
 
 const connectTime = 5 * time.Second
 
-// Start starts a node with membership, the default scope of process groups, and a system monitor. It returns when the
-// node is connected to the members that it has found. Nodes of one user on one machine find each other without Join.
+// Start starts a node with cluster membership, the default scope of package pg, and a system monitor. It then
+// waits up to 5 seconds for connections to the members that it has found; those that fail are retried in the
+// background. Nodes that one user runs on one machine find each other without [Config.Join].
 //
-// The node is that of Cluster.Node. Call Cluster.Drain to leave gracefully, and then Node.Stop.
+// [cluster.Cluster.Node] returns the node. To shut down gracefully, call [cluster.Cluster.Drain] and then
+// [banyan.Node.Stop].
 func Start(ctx context.Context, c Config) (*cluster.Cluster, error) { return c.startOn(ctx, 0) }
 
 // startOn is Start with the port for other nodes, or 0 for any.

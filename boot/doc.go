@@ -1,7 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package boot starts a distributed node with one call, as "erl -name" does. For durable tables, call db.Start; for
-// durable entities, use package service instead.
+// Package boot starts a distributed node with one call, as "erl -name" does. For durable tables, call db.Start;
+// for durable entities, use package service instead. docs/basics.md is a tutorial.
+//
+// # Start a node
+//
+// [Main] parses the command line, starts the node, and runs a function as its first process:
 //
 //	func main() {
 //		boot.Main(func(self *banyan.Self) error {
@@ -10,12 +14,14 @@
 //		})
 //	}
 //
-// Copies of the program on one machine find each other:
+// The node runs until the program gets SIGTERM or Ctrl-C. Copies of the program on one machine find each other:
 //
 //	hello -node a
 //	hello -node b
 //
-// On several machines, give each node its address, and name some of the others. All need the same ~/.erlang.cookie:
+// # Run on several machines
+//
+// Give each node its address, and list some of the others. All nodes need the same ~/.erlang.cookie:
 //
 //	hello -node a@10.0.0.1 -join 10.0.0.2,10.0.0.3
 //
@@ -23,6 +29,17 @@
 //
 //	hello -node a@10.0.0.1 -tls /etc/hello/tls.conf
 //
-// [Start] is for a program that has its own flags and signals. For zones or other means of discovery, call
-// banyan.Start and cluster.Start yourself. docs/basics.md is a tutorial.
+// # Use your own flags and signals
+//
+// Call [Start] instead of Main, and stop the node yourself:
+//
+//	members, err := boot.Start(ctx, boot.Config{Name: "a@10.0.0.1", Join: []string{"10.0.0.2"}})
+//	if err != nil {
+//		return err
+//	}
+//	node := members.Node()
+//	...
+//	err = errors.Join(members.Drain(ctx), node.Stop(ctx))
+//
+// For zones or other discovery methods, call [banyan.Start] and [cluster.Start] directly.
 package boot

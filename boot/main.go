@@ -19,18 +19,20 @@ import (
 
 const drainTime = 20 * time.Second
 
-// Main calls [Start] with the settings of the command line, and runs a function as the node's first process. It defines
-// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that. It also defines -port
-// and -tls, each unless the program has a flag of that name.
+// Main starts a node that is configured by command-line flags, and calls run as the node's first process. It does
+// not return. It defines the flags -node, -cluster, -cookie-file, -join, -gossip and -epmd in [flag.CommandLine],
+// which it then parses; see [Config] for their meaning. It also defines -port and -tls, each unless the program
+// already has a flag of that name.
 //
-// After run has returned nil, its process stays, with its links and tables, and discards messages. On SIGTERM or Ctrl-C
-// the node drains for up to 20 seconds, and the program exits with 0. It exits with 1 if run returns an error or
-// panics, if a link stops the process, as when a linked supervisor gives up, or if a process ignores the node's stop.
+// If run returns nil, its process stays alive, keeps its links and tables, and discards messages. On SIGTERM or
+// Ctrl-C the node drains for up to 20 seconds, and the program exits with status 0. It exits with status 1 if the
+// node cannot start, if run returns an error or panics, if a link stops the process (as when a linked supervisor
+// gives up), or if a process is still running after the node has stopped.
 //
-// After the drain, it stops the applications and supervision trees. Their children stop in order, each within its
-// supervisor.Shutdown; a second signal ends that wait. A child that is still starting is killed after 5 s.
-// All other processes then have 5 s together. A database of db.Start hands over its votes during the drain, and is
-// closed last.
+// After the drain, Main stops the applications and supervision trees. Their children stop in order, each within
+// its supervisor.Shutdown timeout; a second signal cuts that wait short. A child that is still starting is killed
+// after 5 seconds. All other processes then share 5 seconds to stop. A database opened with db.Start hands over
+// its votes during the drain, and is closed last.
 func Main(run func(self *banyan.Self) error) {
 	c, port := parseFlags(flag.CommandLine, os.Args[1:])
 	if err := serve(c, port, run); err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-// Nodes returns the nodes of the cluster that can take work, sorted by name. These are the members that are
-// [Member.Usable]. Unlike banyan.Node.Nodes, it omits the banyan command, Erlang nodes, and members that are draining
-// or cannot be reached. It includes this node unless that is draining, so it is empty if all are.
+// Nodes returns the nodes of the cluster that can take work, sorted by name: the members for which [Member.Usable]
+// is true. Unlike [banyan.Node.Nodes], it omits the banyan command, Erlang nodes, and members that are draining or
+// unreachable. It includes this node unless it is draining, so the result is empty if all nodes are draining.
 //
-// It uses the membership that boot.Main, package service or [Start] has started on the node. A node without one is
-// alone.
+// Nodes uses the membership that boot.Main, package service or [Start] has started on the node. A node without
+// membership is treated as a cluster of one.
 func Nodes(node *banyan.Node) []banyan.Atom {
 	c := nodelocal.Get[*Cluster](node)
 	if c == nil {
@@ -30,15 +30,15 @@ func Nodes(node *banyan.Node) []banyan.Atom {
 	return names
 }
 
-// NodesChanged is the message of [MonitorNodes].
+// NodesChanged is the message that [MonitorNodes] sends.
 type NodesChanged struct {
 	// Nodes is the new result of [Nodes].
 	Nodes []banyan.Atom
 }
 
-// MonitorNodes sends the process a [NodesChanged] at once, and another whenever the result of [Nodes] has changed,
-// until the process exits or calls stop. Changes that follow each other closely may be merged. The node's membership
-// must have been started before.
+// MonitorNodes sends the process a [NodesChanged] immediately, and another whenever the result of [Nodes] changes,
+// until the process exits or stop is called. Changes in quick succession may be merged. The node's membership must
+// already be started.
 func MonitorNodes(self *banyan.Self) (stop func()) {
 	node, pid := self.Node(), self.PID()
 	ctx, cancel := context.WithCancel(node.Context(self.Context()))

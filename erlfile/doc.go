@@ -1,27 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package erlfile reads the files of ets:tab2file and mnesia:backup, to move their rows into Go.
+// Package erlfile reads the files that Erlang's ets:tab2file and mnesia:backup write, to move their rows into Go.
 //
 // # Import a table
 //
-// [Import] checks the whole file, and then calls a function for each row of one table. [Row.Scan] converts the fields
-// by the rules of package etf. The function stores them where they belong: in a table of package ets or db, or by a
-// call to an entity.
+// [Import] checks the whole file, and then calls a function for each row of one table. [Row.Scan] converts the
+// fields by the rules of package etf. The function stores them, for example in a table of package ets or db, or by
+// calling an entity:
+//
+//	n, err := erlfile.Import("mnesia.backup", "users", func(row erlfile.Row) error {
+//		var id int
+//		var u User
+//		if err := row.Scan(nil, &id, &u.Name, &u.Joined); err != nil { // {user, Id, Name, Joined}
+//			return err
+//		}
+//		return users.Insert(id, u)
+//	})
 //
 // # Explore a file
 //
-// [Rows] yields the rows of all tables as terms, with a description of their table.
+// [Rows] yields the rows of all tables as terms, each with a description of its table:
+//
+//	for row, err := range erlfile.Rows(file) {
+//		if err != nil {
+//			return err
+//		}
+//		fmt.Println(row.Table.Name, etf.Format(row.Tuple))
+//	}
 //
 // # Check a Mnesia backup
 //
-// Compare the count that Import returns with mnesia:table_info(Table, size). A backup has no end mark, so one that was
-// cut between two rows looks complete. Also, mnesia:backup omits the rows of a ram_copies table that have not been
-// dumped, and that is the default type of a table. Call mnesia:dump_tables first, or use mnesia:backup_checkpoint with
-// a checkpoint that has {ram_overrides_dump, true}.
+// Compare the count that Import returns with mnesia:table_info(Table, size). A backup has no end marker, so one
+// that was truncated between two rows looks complete. Also, mnesia:backup omits the rows of a ram_copies table
+// that have not been dumped, and that is the default type of a table. Call mnesia:dump_tables first, or use
+// mnesia:backup_checkpoint with a checkpoint that has {ram_overrides_dump, true}.
 //
 // # Limits
 //
-// Files of OTP 25 and 29 are tested, as written by the default backup module of Mnesia. Dets files and the files in
-// Mnesia's own directory are not supported. An incremental backup has only the changed rows, and Import cannot tell it
-// from a full one. A row can have 256 MiB. Import keeps in memory only the keys that were written during a backup.
+// Files of OTP 25 and 29 are tested, as written by the default backup module of Mnesia. Dets files and the files
+// in Mnesia's own directory are not supported. An incremental backup has only the changed rows, and Import cannot
+// distinguish it from a full one. A row is limited to 256 MiB. Import keeps in memory only the keys that were
+// written during a backup.
 package erlfile

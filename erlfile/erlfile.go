@@ -18,10 +18,10 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
-// ErrFormat is the error for a file that is damaged, incomplete or of another kind.
+// ErrFormat is returned when a file is damaged, incomplete or in another format.
 var ErrFormat = errors.New("invalid file")
 
-// Table describes a table of a file.
+// Table describes a table in a file.
 type Table struct {
 	Name etf.Atom
 	// Type is set, ordered_set, bag or duplicate_bag.
@@ -42,13 +42,15 @@ func (t *Table) isOf(name etf.Atom) bool { return t.Name == name || t.base == na
 type Row struct {
 	Table *Table
 	Tuple etf.Tuple
-	// Deleted says that Tuple is {Record, Key}, and that the earlier rows with that key are void. A Mnesia backup has
-	// one for each key that was written during the backup. Import applies them, and does not pass them on.
+	// Deleted marks a tombstone: Tuple is {Record, Key}, and the earlier rows with that key no longer apply. A
+	// Mnesia backup has one for each key that was written during the backup. [Import] applies tombstones, and
+	// does not pass them to its function.
 	Deleted bool
 }
 
-// Scan converts the elements of the row into the values that fields point to, one for each. A nil skips its element,
-// such as the name of a record. A struct takes a map, unless banyan.RegisterType has given it another form.
+// Scan decodes the elements of the row into the values that fields point to, with one argument for each element. A
+// nil argument skips its element, such as the name of a record. A struct is decoded from a map, unless
+// banyan.RegisterType has given it another form.
 func (r Row) Scan(fields ...any) error {
 	if len(fields) != len(r.Tuple) {
 		return fmt.Errorf("the row has %d elements, and Scan got %d: pass nil for those to skip", len(r.Tuple), len(fields))
@@ -65,9 +67,9 @@ func (r Row) Scan(fields ...any) error {
 	return nil
 }
 
-// Import calls store for each row of the named table, and returns how many it has stored. It reads the whole file
-// first, and stores nothing if that is damaged or lacks the table. It stops at the first error of store. A fragmented
-// Mnesia table is imported with all its fragments.
+// Import calls store for each row of the named table in the file at path, and returns the number of rows stored.
+// It reads the whole file first, and stores nothing if the file is damaged or lacks the table. It stops at the
+// first error from store. A fragmented Mnesia table is imported with all its fragments.
 func Import(path string, table etf.Atom, store func(Row) error) (n int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -122,8 +124,8 @@ func Import(path string, table etf.Atom, store func(Row) error) (n int, err erro
 
 var errStopped = errors.New("the loop has stopped")
 
-// Rows yields the rows of all tables in the order of the file. An error is its last value, and may follow rows: counts
-// and checksums are at the end.
+// Rows returns an iterator over the rows of all tables in r, in file order. It stops after an error. An error may
+// follow rows that were already yielded, because counts and checksums are at the end of the file.
 func Rows(r io.Reader) iter.Seq2[Row, error] {
 	return func(yield func(Row, error) bool) {
 		_, err := read(r, func(r Row) error {

@@ -7,9 +7,10 @@ import (
 	"unicode/utf8"
 )
 
-// JSONValue gives a decoded term as encoding/json takes it: lists and tuples as arrays, maps as objects, binaries as
-// strings or, if they are no UTF-8, in hexadecimal. true, false and nil are JSON's; what JSON has not is the text of
-// [Format].
+// JSONValue converts a generic term to a value that encoding/json can marshal. Lists and tuples become arrays, and
+// maps become objects. Binaries become strings, in hexadecimal if they are not valid UTF-8. The atoms true, false
+// and nil become JSON's true, false and null, and other atoms become strings. An int or float64 is unchanged. Any
+// other term becomes the string that [Format] returns.
 func JSONValue(t any) any {
 	switch t := t.(type) {
 	case Atom:

@@ -4,14 +4,15 @@ package etf
 
 import "encoding/binary"
 
-// NativeRecord is a record as OTP 29 has them: #Module:Name{Field = Value, ...}. It goes back as it came. What is
-// known of it is from OTP's documentation of the external term format: it was not tried with a node of OTP 29.
+// NativeRecord is a native record of OTP 29: #Module:Name{Field = Value, ...}. A decoded record encodes to the
+// same term. The implementation follows OTP's documentation of the external term format, and has not been tested
+// with records from a running OTP 29 node.
 type NativeRecord struct {
 	Module, Name Atom
-	// Flags are those of the definition; the lowest bit says that the record is exported.
+	// Flags holds the flags of the record's definition. The lowest bit is set if the record is exported.
 	Flags  uint8
 	Fields []Atom
-	Values []any // as many as there are fields
+	Values []any // one for each of Fields
 }
 
 // recordHead is the part of RECORD that has a fixed length: tag, number of fields, flags.

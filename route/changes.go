@@ -11,17 +11,18 @@ import (
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
-// TargetsChanged tells that a router has other targets than before: see OnChange.
+// TargetsChanged describes a change in a router's targets. See [OnChange].
 type TargetsChanged struct {
-	Joined []banyan.PID // or may be used again
-	Left   []banyan.PID // or their nodes are leaving, or lost
-	// Keys is the share of all keys that have another target therefore: those of who left at once, those of who joined
-	// within the time of their slow start.
+	Joined []banyan.PID // targets that are new, or usable again
+	Left   []banyan.PID // targets that were removed, or whose nodes are draining or lost
+	// Keys is the estimated fraction of keys, from 0 to 1, that move to another target as a result. The keys
+	// of a target that left move immediately, and those for a target that joined move during its [SlowStart].
 	Keys float64
 }
 
-// OnChange has f called when the router's targets change, but for the first ones: once at a time, by whoever sends a
-// message then, who waits for it. Changes that come while it runs are told as one.
+// OnChange returns an option that calls f when the router's targets change. It is not called for the initial
+// targets. f runs in a caller that is sending a message through the router, and delays that caller. Calls to f do
+// not overlap: changes that happen while it runs are merged into the next call.
 func OnChange(f func(TargetsChanged)) Option { return option(func(c *config) { c.onChange = f }) }
 
 // changes knows what of a router's targets the user has not been told. Its fields are guarded by the router's mu, but

@@ -9,12 +9,14 @@ import (
 	"github.com/banyan-go/banyan/internal/restart"
 )
 
-// Backoff delays the restarts of workers that fail while a dependency is down, as supervisor.Backoff does for a child.
-// Each slot has its own delay. It begins at first, and doubles with each exit or failed start, up to longest. Up to a
-// fifth is added at random. It begins at first again once the worker has run for longest.
+// Backoff returns an option that restarts failed workers with exponential backoff, as [supervisor.Backoff] does
+// for a child. Use it for workers that fail while a dependency is down. Each slot of the pool has its own delay,
+// which starts at first and doubles with each exit or failed start, up to longest. Up to 20% of random jitter is
+// added. The delay resets once the worker has run for longest.
 //
-// These restarts do not count toward Intensity, so they neither stop the pool nor set a node aside. A worker that is
-// lost with its node is replaced at once. The first start is not retried: if it fails, so does the start of the pool.
+// These restarts do not count toward [Intensity], so they neither stop the pool nor exclude a node. A worker that
+// is lost with its node is replaced immediately. The initial start is not retried: if it fails, the pool fails to
+// start.
 func Backoff(first, longest time.Duration) PoolOption {
 	return poolOption(func(c *poolConfig) { c.backoff = &restart.Backoff{First: first, Longest: longest} })
 }

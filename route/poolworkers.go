@@ -11,9 +11,11 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Workers is the workers of a pool: a banyan.Many, for New, banyan.CallAll and Broadcast. node is where the pool
-// runs; "" is the caller's own. On its own node a pool is not asked for that: it may be waiting for a node that does
-// not answer.
+// Workers returns the running workers of the named pool as a [banyan.Many], for use with [New], [banyan.CallAll]
+// and [Broadcast]. node is the node that runs the pool, or "" for the caller's own.
+//
+// The workers are looked up on each use. On the pool's own node that needs no call to a pool that has started, so
+// it works even while the pool waits for an unresponsive node.
 func Workers[S any](pool string, node banyan.Atom) banyan.Many[S] {
 	return workers[S]{banyan.Atom(pool), node}
 }

@@ -14,20 +14,22 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
-// RouterInfo is a router as somebody sees it who looks at its node.
+// RouterInfo describes a router. See [Routers].
 type RouterInfo struct {
-	Name    string // what Named gave it, or else what it chooses among
-	Kind    string // the type of the servers
+	Name    string // the name set by [Named], or else a description of its targets
+	Kind    string // the state type of the target servers
 	Policy  string
 	Stats   Stats
-	Targets []TargetInfo // as the router looked them up last: none before its first message
+	Targets []TargetInfo // as of the router's last lookup; empty before its first message
 }
 
-// Named gives a router a name for Routers, the observer and the command.
+// Named returns an option that sets the name under which a router appears in [Routers], the observer and the
+// banyan command.
 func Named(name string) Option { return option(func(c *config) { c.name = name }) }
 
-// Routers lists the routers that a node's program has, the most used ones first. A router that nobody holds any more is
-// gone. Of more than a thousand that exist at once, the later ones are only counted, for all nodes of the program.
+// Routers returns the routers of node n, in descending order of messages sent. A router is listed until it is
+// garbage collected. A program tracks up to 1,000 routers at a time; others is the number of further routers,
+// counted across all nodes of the program.
 func Routers(n *banyan.Node) (list []RouterInfo, others int) {
 	made.mu.Lock()
 	all := make([]listed, 0, len(made.routers))
