@@ -14,17 +14,22 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// BackupKinds reads a backup that db.DB.Backup wrote, and returns the number of entities of each kind. For entities
-// that had not been migrated, the kind ends at its first colon. A damaged backup is db.ErrBackup.
+// BackupKinds returns the number of entities of each kind in a backup written by [db.DB.Backup]. For entities that
+// had not been migrated, the kind name is cut off at its first colon. It returns [db.ErrBackup] if the backup is
+// damaged.
 //
 // Deprecated: Only the banyan command needs it. Run "banyan backup kinds", or use [ReadBackup] to read a kind.
 func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
 
-// ReadBackup yields the entities of a kind in a backup that db.DB.Backup wrote, in key order. match selects keys, and
-// may be nil. It needs no node. It reads and verifies all of r before it yields an entity, and keeps the selected ones
-// in a temporary file if they exceed 16 MiB.
+// ReadBackup returns an iterator over the entities of a kind in a backup written by [db.DB.Backup], in key order.
+// If match is not nil, only the keys for which it returns true are included. ReadBackup does not need a running
+// node.
 //
-// An error is the last element: db.ErrBackup for a damaged backup, or [ErrNotStarted] if it lacks the kind.
+// The iterator reads and verifies all of r before it yields the first entity. If the selected entities exceed 16
+// MiB, it buffers them in a temporary file.
+//
+// Iteration stops after an error. The error matches [db.ErrBackup] if the backup is damaged, and [ErrNotStarted] if
+// the backup does not contain the kind.
 func ReadBackup(r io.Reader, kind string, match func(key string) bool) iter.Seq2[BackupEntity, error] {
 	return func(yield func(BackupEntity, error) bool) {
 		err := store.ReadBackup(r, kind, match, func(s store.BackedUp) bool {
@@ -47,11 +52,13 @@ func ReadBackup(r io.Reader, kind string, match func(key string) bool) iter.Seq2
 	}
 }
 
-// BackupEntity is an entity that [ReadBackup] has read. [Remote.Restore] puts it back.
+// BackupEntity is an entity read from a backup by [ReadBackup]. Pass it to [Remote.Restore] to restore it.
 type BackupEntity struct {
+	// Kind and Key identify the entity.
 	Kind, Key string
-	Changed   time.Time // zero if unknown
-	record    backupRecord
+	// Changed is when the state last changed, or the zero time if that is unknown.
+	Changed time.Time
+	record  backupRecord
 
 	log            []store.LogEntry
 	omittedEntries int // that did not fit into log
@@ -67,8 +74,9 @@ type backupRecord struct {
 	Unentered bool `etf:",omitempty"` // see store.Record
 }
 
-// JSON renders the state without knowing its Go type, so it is not the form that [Remote.Set] takes. Bytes appear as
-// text or in hexadecimal, and the content of an interface as [type, value].
+// JSON returns the state as JSON, for display. It works without the state's Go type, so the result is not in the
+// form that [Remote.Set] accepts. Bytes appear as text or in hexadecimal, and an interface value as a two-element
+// array of its type and its value.
 func (e BackupEntity) JSON() []byte {
 	s := e.record.State
 	if text := codec.JSON(codec.Inline(s.Data)); text != nil && s.Version == 0 {
@@ -77,10 +85,10 @@ func (e BackupEntity) JSON() []byte {
 	return snapshotJSON(s.Version, s.Data)
 }
 
-// Reminders returns the reminders that were pending.
+// Reminders returns the entity's reminders that were pending at the time of the backup.
 func (e BackupEntity) Reminders() []Scheduled { return showReminders(e.record.Reminders) }
 
-// Size returns the approximate number of bytes that e holds.
+// Size returns the approximate size of e in bytes, including its state, reminders and log entries.
 func (e BackupEntity) Size() int {
 	n := len(e.Key) + len(e.record.State.Data) + store.RemindersSize(e.record.Reminders) + 8*len(e.record.Receipts.Hashes)
 	for _, entry := range e.log {

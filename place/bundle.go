@@ -9,8 +9,9 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Bundle joins declarations, so that a package can export one value for [Start] or service.Main. Bundles may have parts
-// in common. A type can embed the result.
+// Bundle combines several declarations into one, so that a package can export a single value for [Start] or
+// service.Main. A declaration may appear in more than one bundle; it is started only once. The result can be
+// embedded in a struct, which can then be passed as a declaration itself.
 func Bundle(parts ...Placed) Placed {
 	return bundled{&declaration{parts: append([]Placed{}, parts...)}}
 }
@@ -46,7 +47,8 @@ func Declared(ctx context.Context, name string) bool {
 	return ok && (p.(*Placer).office.jobs[name] != nil || p.(*Placer).office.receivers[name] != nil)
 }
 
-// Defaults applies to any declaration. It joins options that later ones may override without a warning.
+// Defaults combines opts into one option whose settings later options can override without a warning. It applies to
+// any declaration.
 //
 // Deprecated: Only package workflow needs it. Pass the options themselves, and omit those that the caller has set.
 func Defaults(opts ...Option) Option {

@@ -23,11 +23,12 @@ import (
 // it: the cause, the destination, the type of the message, and a number. The destination stores the outcome under
 // that id, so a later run gets the same one. journal.go covers the destinations that cannot.
 
-// TurnID returns an id of the message that the calling handler is handling. It is the same whenever the turn runs
-// again, as after a crash or for the retry of a post or reminder, and differs between messages. Use it as an
-// idempotency key for other systems, or to name what the turn creates. That of a reminder depends on its time.
+// TurnID returns an ID for the message that self is handling. The ID differs between messages, and stays the same
+// when a turn runs again, as it does after a crash or when a post or reminder is retried. Use it as an idempotency
+// key for an external system, or to name something that the turn creates. The ID of a reminder depends on its
+// scheduled time.
 //
-// It returns "" outside the turns of a placed process.
+// TurnID returns "" outside a turn of an entity, a singleton or a child of a tree.
 func TurnID(self *banyan.Self) string {
 	a, _ := hooks.LastSender(self).(*activation)
 	if a == nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
-// Destination is a child of a tree, wherever it runs, for Call and Cast.
+// Destination addresses a child of a [Tree], on whichever node the child runs. Create one with [To], and pass it to
+// [banyan.Call] or [banyan.Cast]. It is safe for concurrent use.
 type Destination[S any] struct {
 	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
@@ -24,11 +25,13 @@ type Destination[S any] struct {
 
 var _ banyan.Via[int] = (*Destination[int])(nil)
 
-// To names a child of a tree by the name of its spec, and by its number if Count was given:
+// To returns the destination for a child of the tree t. S is the child's state type, and child is the name in its
+// spec. If the child was declared with [Count], n is the number of the copy:
 //
 //	banyan.Call(ctx, place.To[*Reader](ingest, "reader", 7), Next{})
 //
-// S is the type of its state. Keep what To gives if you use it often.
+// To does not check that the child exists: a message to an unknown child fails with [ErrNoChild]. The destination
+// caches its lookup, so reuse it if you send many messages.
 func To[S any](t *Supervisor, child string, n ...int) *Destination[S] {
 	for _, i := range n {
 		child = childname.Of(child, i)
@@ -36,7 +39,7 @@ func To[S any](t *Supervisor, child string, n ...int) *Destination[S] {
 	return &Destination[S]{t: t, id: child}
 }
 
-// Name is the child's name within its tree.
+// Name returns the child's name within its tree, such as "reader/7".
 func (d *Destination[S]) Name() string { return d.id }
 
 func (d *Destination[S]) find(ctx context.Context) (*localChild, error) {
@@ -59,12 +62,15 @@ func (d *Destination[S]) find(ctx context.Context) (*localChild, error) {
 	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", d.t.Name(), n.Name(), ErrNotStarted)
 }
 
-// Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.
+// Resolve returns a reference to the child's current process. If the child is not running yet, Resolve waits for
+// it, at most until ctx is done. The reference does not follow the child through a restart or a move, so prefer
+// passing d itself to [banyan.Call] or [banyan.Cast].
 func (d *Destination[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	return refOf(d.Try(ctx, banyan.Attempt{}))
 }
 
-// Try finds the process for one message of Call or Cast: see banyan.Via.
+// Try implements [banyan.Via]. [banyan.Call] and [banyan.Cast] use it to locate the child for each delivery
+// attempt. Applications do not need to call it.
 func (d *Destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
 	c, err := d.find(ctx)
 	if err != nil {

@@ -22,20 +22,30 @@ func init() { // they may get fields
 	banyan.RegisterCall[resolveLetter]("")
 }
 
-// DeadLetter is a post, a job or a reminder that has failed for good: see [MaxAttempts]. It is kept until it is retried
-// or discarded. A post or reminder among them has not taken effect. A reminder has its entity as From and To.
+// DeadLetter is a post, job or reminder that has failed permanently and is no longer retried; see [MaxAttempts]. It
+// is kept until it is passed to [Remote.RetryDeadLetter] or [Remote.DiscardDeadLetter]. A post or reminder that
+// became a dead letter has not taken effect. For a reminder, both From and To are its entity.
 //
-// An entry of a log that holds up its key in a consumer is one too: see [KeyLog.Consume]. Its JSON has the cursor.
+// A log entry that blocks its key in a consumer is also reported as a dead letter, with its cursor in JSON; see
+// [KeyLog.Consume].
 type DeadLetter struct {
-	ID   string // for RetryDeadLetter and DiscardDeadLetter
-	From string // the sender, such as "wallet:ann"; "" for a post from outside
-	To   string // the receiver of a post; "" for a job
-	Name string // of the message or the job
-	JSON string // the message or the job's argument, for people; cut off after 4 KiB
+	// ID identifies the dead letter to [Remote.RetryDeadLetter] and [Remote.DiscardDeadLetter].
+	ID string
+	// From is the sender, such as "wallet:ann". It is empty for a post that was sent outside a turn.
+	From string
+	// To is the receiver of a post. It is empty for a job.
+	To string
+	// Name is the name of the message or the job type.
+	Name string
+	// JSON is the message or the job's argument, for display. It is truncated to 4 KiB.
+	JSON string
 
+	// Attempts is the number of failed attempts.
 	Attempts int
-	Error    string // of the last attempt
-	Failed   time.Time
+	// Error is the error text of the last attempt.
+	Error string
+	// Failed is the time of the failure.
+	Failed time.Time
 }
 
 const (
@@ -65,7 +75,7 @@ func parseLetterID(id string) (l store.Letter, err error) {
 	return l, fmt.Errorf("%w: invalid id %q: take it from the list", ErrNoDeadLetter, id)
 }
 
-// DeadLetters is [Remote.DeadLetters] on this node.
+// DeadLetters returns an iterator over the dead letters of the whole cluster. See [Remote.DeadLetters].
 //
 // Deprecated: Use At(node.Name()).DeadLetters.
 func (p *Placer) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
@@ -110,14 +120,14 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	return list, err
 }
 
-// RetryDeadLetter is [Remote.RetryDeadLetter] on this node.
+// RetryDeadLetter schedules the dead letter with the given ID to run again. See [Remote.RetryDeadLetter].
 //
 // Deprecated: Use At(node.Name()).RetryDeadLetter, which is recorded in the audit trail.
 func (p *Placer) RetryDeadLetter(ctx context.Context, id string) error {
 	return p.resolve(ctx, id, true)
 }
 
-// DiscardDeadLetter is [Remote.DiscardDeadLetter] on this node.
+// DiscardDeadLetter deletes the dead letter with the given ID. See [Remote.DiscardDeadLetter].
 //
 // Deprecated: Use At(node.Name()).DiscardDeadLetter, which is recorded in the audit trail.
 func (p *Placer) DiscardDeadLetter(ctx context.Context, id string) error {
@@ -162,7 +172,8 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	return nil
 }
 
-// DeadLetters yields the dead letters of the whole cluster, in no particular order. It stops after an error.
+// DeadLetters returns an iterator over the dead letters of the whole cluster, in no particular order. Iteration
+// stops after an error.
 func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return lettersBy(func(after string) ([]DeadLetter, error) {
 		list, err := banyan.Call(ctx, r.at, listLetters{after})
@@ -170,16 +181,21 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	})
 }
 
-// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and it keeps its [JobID] or
-// [TurnID]. Its keyed and nested calls still take effect once. If their receipts have expired, which takes at least
-// seven days, they fail with banyan.ErrReplyLost.
+// RetryDeadLetter schedules the dead letter with the given ID to run again, and returns without waiting for it to
+// run. It returns [ErrNoDeadLetter] if there is no such dead letter.
+//
+// The attempt count restarts from zero, and the [JobID] or [TurnID] stays the same. The work's nested calls, and
+// its calls with an idempotency key, still take effect only once. If their stored replies have expired, which takes
+// at least seven days, those calls fail with [banyan.ErrReplyLost].
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
 	return notStarted(err)
 }
 
-// DiscardDeadLetter deletes a dead letter. A consumer then skips its entry. It returns [ErrProtected] for a post
-// between two workflow runs.
+// DiscardDeadLetter deletes the dead letter with the given ID. If it is a log entry, the consumer skips that entry.
+//
+// It returns [ErrNoDeadLetter] if there is no such dead letter, and [ErrProtected] for a post between two workflow
+// runs.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

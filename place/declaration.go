@@ -105,8 +105,9 @@ func (d *declaration) key() string { return registeredName(d.name) }
 // claim is the name in the database of who is to have it next.
 func (d *declaration) claim() string { return "placing/" + d.name }
 
-// Option configures a declaration: [Entities], [Singleton], [Child], [Jobs] or [Cron]. Each option says first which of
-// these it applies to. [Start] logs a warning for one that has no effect.
+// Option configures a declaration made by [Entities], [Singleton], [Child], [Jobs] or [Cron]. The documentation of
+// each option names the declarations that it applies to. [Start] logs a warning for an option that has no effect,
+// or that a later option replaces.
 type Option interface{ apply(*declaration) }
 
 type option struct {
@@ -121,11 +122,11 @@ func (o option) apply(d *declaration) {
 	}
 }
 
-// StartTimeout applies to [Entities], [Singleton] and [Child]. It limits how long the constructor may take. Then its
-// context is canceled and the start fails; it is retried like any failed start. The default is 30 seconds for entities,
-// and no limit otherwise. 0 means no limit.
+// StartTimeout limits how long a constructor may run. It applies to [Entities], [Singleton] and [Child]. After d,
+// the constructor's context is canceled and the start fails; it is retried like any failed start. Zero means no
+// limit. The default is 30 seconds for entities, and no limit otherwise.
 //
-// Whatever the limit, a cast waits for a start for about 5 s, and so does a shard that moves.
+// Regardless of d, a cast waits only about five seconds for a process to start, and so does a shard that is moving.
 func StartTimeout(d time.Duration) Option {
 	return option{"StartTimeout", func(decl *declaration) { decl.startTimeout = d }}
 }

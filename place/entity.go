@@ -17,7 +17,8 @@ import (
 	"github.com/banyan-go/banyan/supervisor"
 )
 
-// Kind is a kind of entities: servers of which the cluster has one for every key that somebody sends to.
+// Kind is a set of entities that share a name, a constructor and the state type S, with one entity for each key.
+// Declare a kind with [Entities], and address an entity with [Kind.Of]. A Kind is safe for concurrent use.
 type Kind[S any] struct{ *entityKind }
 
 // entityKind is a Kind without the type of its state. The keys are shared out over shards, which are the children of a
@@ -29,16 +30,30 @@ type entityKind struct {
 	last     atomic.Pointer[localKind] // of the last caller's node
 }
 
-// Entities declares a process for every key: it starts at its first message, on the node that has its shard, and
-// a key has at most one valid holder. start is its constructor; Key says for whom it is. It has 30 seconds unless
-// [StartTimeout] says otherwise. The other options of a Singleton apply, too, except Prefer and Takeover.
+// Entities declares a kind of entities: one process for each key, running somewhere in the cluster. Pass the result
+// to service.Main or [Start] on every node, and send messages to [Kind.Of]:
 //
-// Messages come from other nodes, too: register each with banyan.RegisterCall or banyan.RegisterCast when the program
-// starts. A node logs a warning for a message that could not cross nodes, even if it runs alone.
+//	var carts = place.Entities("cart", NewCart, place.Transactional())
 //
-// A message with the method IfExists() bool that returns true is handled only if a state is stored for its key, so it
-// cannot bring a deleted entity back. Otherwise a call fails with [ErrNoEntity], and a cast or a post, such as the
-// [Reply] of a job, is dropped.
+//	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"})
+//
+// An entity starts at its first message, on the node that holds its shard, and handles one message at a time. Each
+// key has at most one valid holder. The name must be unique among the declarations. Saved states are stored under
+// it, so it must not change.
+//
+// start is the constructor. It runs each time an entity starts, before any saved state is applied, and can call
+// [Key] to get the entity's key. It may take 30 seconds, unless [StartTimeout] sets another limit.
+//
+// The state is not saved unless opts include a saving option, usually [Transactional]. Other common options are
+// [Idle], [ExpireAfter] and [Shards]. The options of a [Singleton] apply too, except [Prefer] and [Takeover].
+//
+// Messages may come from other nodes, so register each message type with [banyan.RegisterCall] or
+// [banyan.RegisterCast] when the program starts. A node logs a warning for a message that could not be sent between
+// nodes, even if it is the only node.
+//
+// If a message has a method IfExists() bool that returns true, it is handled only if a state is stored for its key,
+// so it cannot recreate a deleted entity. If no state is stored, a call fails with [ErrNoEntity], and a cast or a
+// post, such as the [Reply] of a job, is dropped.
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
 	d := declare(name, append([]Option{option{"", func(d *declaration) { d.shards, d.startTimeout = defaultShards, defaultStartTimeout }}}, opts...))
 	k := &entityKind{d: d.withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}
@@ -69,14 +84,17 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	return kind
 }
 
-// Idle applies to [Entities]. It stops an entity that has received no message for this duration, and runs its
-// Terminate. The next message starts it again. Timers count as messages. Without Idle an entity keeps running, unless
-// its state is saved and memory is short.
+// Idle stops an entity that has received no message for the given duration. It applies to [Entities]. The entity's
+// Terminate method runs, and the next message starts the entity again. Timers count as messages.
+//
+// Without Idle an entity keeps running, unless its state is saved and the node is short of memory.
 func Idle(after time.Duration) Option { return option{"Idle", func(d *declaration) { d.idle = after }} }
 
-// Shards applies to [Entities]. It sets the number of shards over which the keys are distributed. The default is 256. A
-// shard moves as a whole, so plan about twenty for each node. For a saved kind the number is stored, and a node that
-// declares another is refused at start. [Remote.Reshard] raises it while the service runs.
+// Shards sets the number of shards over which the keys of a kind are distributed, from 1 to 4096. It applies to
+// [Entities]. The default is 256. A shard moves between nodes as a whole, so plan for about twenty shards per node.
+//
+// For a saved kind the number is stored, and [Start] fails on a node that declares a different one. Use
+// [Remote.Reshard] to raise the number while the service runs.
 func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.shards = n }} }
 
 const (
@@ -90,11 +108,12 @@ func (k *entityKind) tree() *Supervisor { return k.shards }
 
 func (k *entityKind) kind() *entityKind { return k }
 
-// Name is the name that the kind was declared with.
+// Name returns the name that was passed to [Entities].
 func (k *entityKind) Name() string { return k.d.name }
 
-// Move moves a shard to another node; ShardOf returns the shard of a key. If that leaves the nodes unbalanced, a shard
-// is moved back within seconds, possibly this one.
+// Move moves a shard, with all of its entities, to the given node, and returns when the shard runs there. Use
+// [Kind.ShardOf] to find the shard of a key. If the move leaves the nodes unbalanced, a shard is moved back within
+// seconds, possibly the same one.
 func (k *entityKind) Move(ctx context.Context, shard int, to banyan.Atom) error {
 	s, err := k.shardOn(ctx, "")
 	if err != nil {
@@ -107,8 +126,8 @@ func (k *entityKind) Move(ctx context.Context, shard int, to banyan.Atom) error 
 	return k.shards.Move(ctx, shardID(part, len(s.shards)), to)
 }
 
-// Where is the node that has a key's shard, as far as the node of ctx has heard: an entity that is awake runs
-// there. It starts nothing. ErrNowhere if no node has it.
+// Where returns the node that holds the shard of key, as last known to the node of ctx. If the entity is running,
+// it runs on that node. Where does not start the entity. It returns [ErrNowhere] if no node holds the shard.
 func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error) {
 	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
 		return clientKind{c, k.d}.holder(ctx, key)
@@ -123,7 +142,8 @@ func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error)
 	return "", fmt.Errorf("place: %s: %w", k.entityName(key), ErrNowhere)
 }
 
-// ShardOf is the number of a key's shard. It changes when the number of shards is raised.
+// ShardOf returns the number of the shard that key belongs to. The result may change when [Remote.Reshard] raises
+// the number of shards.
 func (k *entityKind) ShardOf(key string) int {
 	if l := k.last.Load(); l != nil && !l.p.closing.Load() {
 		return l.tree.shardOf(key).part.Number
@@ -150,7 +170,9 @@ func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
 	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", k.d.name, n.Name(), ErrNotStarted)
 }
 
-// Entity is the process of one key, wherever it is, for Call and Cast.
+// Entity addresses the entity with one key, on whichever node it runs. Get one from [Kind.Of], and pass it to
+// [banyan.Call], [banyan.Cast] or [Post]. It remains valid when the entity stops or moves, and is safe for
+// concurrent use.
 type Entity[S any] struct {
 	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
@@ -161,7 +183,10 @@ type Entity[S any] struct {
 
 var _ banyan.Via[int] = (*Entity[int])(nil)
 
-// Of names the entity of a key: up to 200 bytes of UTF-8.
+// Of returns the address of the entity with the given key. It does not block, and does not start the entity.
+//
+// A key is 1 to 200 bytes of UTF-8. Of does not check it: a message to an invalid key fails with
+// [ErrInvalidEntityKey].
 func (k *Kind[S]) Of(key string) *Entity[S] {
 	if l := k.last.Load(); l != nil {
 		if at := l.known.slot(key).Load(); at != nil && at.key == key {
@@ -171,15 +196,18 @@ func (k *Kind[S]) Of(key string) *Entity[S] {
 	return &Entity[S]{kind: k.entityKind, key: key}
 }
 
-// String returns kind/key.
+// String returns the name of the kind and the key, as in "cart/ann".
 func (e *Entity[S]) String() string { return e.kind.d.name + "/" + e.key }
 
-// Resolve starts the entity if it sleeps, and finds it for somebody who sends by himself.
+// Resolve returns a reference to the entity's current process, and starts the entity if it is not running. The
+// reference does not follow the entity when it stops or moves, so prefer passing e itself to [banyan.Call] or
+// [banyan.Cast].
 func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	return refOf(e.try(ctx, banyan.Attempt{Cast: true}, false))
 }
 
-// Try finds or starts the entity for one message of Call or Cast: see banyan.Via.
+// Try implements [banyan.Via]. [banyan.Call] and [banyan.Cast] use it to locate or start the entity for each
+// delivery attempt. Applications do not need to call it.
 func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
 	return e.try(ctx, a, true)
 }
@@ -321,7 +349,8 @@ func (e *Entity[S]) name() string { return e.kind.entityName(e.key) }
 // entityName names an entity in logs and errors.
 func (k *entityKind) entityName(key string) string { return k.d.name + ":" + key }
 
-// Key is the key of the entity that a process is; "" if it is none.
+// Key returns the key of the entity that self belongs to, or "" if the process is not an entity. Call it from a
+// handler or a constructor.
 func Key(self *banyan.Self) string {
 	switch a := lastActivationOf(self); {
 	case a == nil:

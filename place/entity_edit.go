@@ -30,36 +30,49 @@ func init() { // these may get fields
 	banyan.RegisterError("place.invalid_state", ErrInvalidState)
 }
 
-// StoredEntity is what is committed for a key, for tools.
+// StoredEntity is the committed data of an entity, as returned by [Remote.Get] and [Remote.State].
 type StoredEntity struct {
-	// Version identifies the state, for [Remote.Set]. It is "" if nothing is stored.
+	// Version identifies the stored state, for [Remote.Set]. It is empty if nothing is stored.
 	Version string
-	JSON    []byte
-	// Problem says why JSON is not the whole state, or not in the form that Set takes. It is usually "".
+	// JSON is the state, encoded as JSON.
+	JSON []byte
+	// Problem is usually empty. Otherwise it explains why JSON is incomplete, or is not in the form that
+	// [Remote.Set] accepts.
 	Problem string
+	// Changed is when the state last changed, or the zero time if that is unknown.
 	Changed time.Time
 
+	// Reminders lists the entity's pending reminders.
 	Reminders []Scheduled
-	// Outbox has up to 100 of the posts and jobs that the entity has committed and that are still waiting. Only
-	// the first 20,000 of its shard are searched.
+	// Outbox lists up to 100 of the posts and jobs that the entity has committed and that are still pending. Only
+	// the first 20,000 items in the outbox of its shard are searched.
 	Outbox []Scheduled
 }
 
-// Scheduled is a reminder, a post or a job.
+// Scheduled describes a pending reminder, post or job of an entity.
 type Scheduled struct {
-	Name    string    // of a reminder, followed by its schedule; of a job; or the receiver of a post
-	Message string    // its registered name; "" for a job
-	JSON    string    // the message or the job's argument, for people; cut off after 4 KiB
-	Due     time.Time // zero: at once
+	// Name is the name of a reminder, followed by its schedule if it repeats; the name of a job type; or the
+	// receiver of a post.
+	Name string
+	// Message is the registered name of the message. It is empty for a job.
+	Message string
+	// JSON is the message or the job's argument, for display. It is truncated to 4,096 characters.
+	JSON string
+	// Due is when the item is due. The zero time means immediately.
+	Due time.Time
 }
 
-// Get returns the committed state of an entity as JSON, with its reminders and its outbox. It starts no process.
+// Get returns the committed state of an entity as JSON, together with its reminders and its pending posts and jobs.
+// It does not start the entity. If nothing is stored for the key, the result has an empty Version.
+//
+// The node of r must declare the kind, and the kind must be readable by [Kind.Peek].
 func (r Remote) Get(ctx context.Context, kind, key string) (StoredEntity, error) {
 	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Outbox: true})
 	return e, notStarted(err)
 }
 
-// State is [Remote.Get] without the outbox, which is the more expensive part.
+// State returns the committed state and the reminders of an entity. It is like [Remote.Get], but cheaper, because
+// it leaves Outbox empty.
 func (r Remote) State(ctx context.Context, kind, key string) (StoredEntity, error) {
 	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Export: ctx.Value(entityview.Exporting{}) != nil})
 	return e, notStarted(err)
@@ -141,16 +154,20 @@ func versionOf(json []byte) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// AnyVersion makes [Remote.Set] replace whatever is stored.
+// AnyVersion is the version that makes [Remote.Set] replace a state unconditionally.
 const AnyVersion = "*"
 
-// Set replaces the state of an entity if it has the given version: that of [Remote.Get], "" for a key that must not
-// exist, or [AnyVersion]. It returns the new version. It succeeds without a write if the state is the given one
-// already.
+// Set replaces the state of an entity with the given JSON if the stored state has the given version, and returns
+// the new version. Pass the Version from [Remote.Get], "" to require that the key does not exist, or [AnyVersion].
+// If the stored state already equals the new one, Set succeeds without writing.
 //
-// The node that has the key checks the JSON against the state's type, stops the entity between two turns, commits the
-// state with its index rows, and logs that. Reminders, the outbox and receipts stay. The errors are [ErrInvalidState],
-// [ErrChanged] and [ErrProtected].
+// The node that holds the key checks the JSON against the state type, stops the entity between two turns, commits
+// the state with its index entries, and logs the change. The entity keeps its reminders, its pending posts and
+// jobs, and its stored replies. If Set moves a state machine to another state, its state and event timeouts are
+// canceled.
+//
+// Set returns [ErrInvalidState] if the JSON is not a valid state, [ErrChanged] if the version does not match, and
+// [ErrProtected] for the built-in kinds that hold jobs and workflow runs.
 func (r Remote) Set(ctx context.Context, kind, key string, json []byte, version string) (string, error) {
 	m := setQuery{kind, replaceEntity{Key: key, JSON: json, Version: version}}
 	version, err := atMostOnce(ctx, receiverName(kind, key), reflect.ValueOf(m), func() (string, error) {

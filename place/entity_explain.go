@@ -19,26 +19,39 @@ func init() {
 	banyan.RegisterCall[lookEntity]("")  // likewise
 }
 
-// EntityInfo says where the entity of one key is, and how. Asking wakes nobody.
+// EntityInfo describes the location and status of an entity. It is returned by [Remote.Entity].
 type EntityInfo struct {
+	// Kind and Key identify the entity.
 	Kind, Key string
-	Shard     int
-	Node      banyan.Atom // that has the shard; "": no node has it
-	Token     uint64      // of the shard, and so of the entity
-	State     string
-	PID       banyan.PID // zero: it is not awake
-	Started   time.Time  // zero, too
-	Messages  uint64     // that it got since then
-	Queue     int        // of them, how many wait
-	Remind    time.Time  // when it is reminded of something next; zero: never, or it is not known
-	Nodes     []Candidate
+	// Shard is the number of the entity's shard.
+	Shard int
+	// Node is the node that holds the shard. It is empty if no node does.
+	Node banyan.Atom
+	// Token is the fencing token of the shard, which its entities share.
+	Token uint64
+	// State describes the entity's status, for display.
+	State string
+	// PID is the entity's process. It is zero if the entity is not running.
+	PID banyan.PID
+	// Started is when the process started. It is zero if the entity is not running.
+	Started time.Time
+	// Messages is the number of messages that the process has received.
+	Messages uint64
+	// Queue is the number of messages waiting in its mailbox.
+	Queue int
+	// Remind is when the next reminder is due. It is zero if there is none, or if the time is unknown.
+	Remind time.Time
+	// Nodes ranks the nodes as candidates for the shard.
+	Nodes []Candidate
 
-	// LastError is why it last crashed or failed to start on the node that has its shard, or "".
-	LastError   string
+	// LastError is the reason why the entity last crashed or failed to start on Node. It is empty if none is
+	// recorded.
+	LastError string
+	// LastErrorAt is when LastError occurred.
 	LastErrorAt time.Time
 }
 
-// Entity is [Remote.Entity] on this node.
+// Entity returns the location and status of an entity. See [Remote.Entity].
 //
 // Deprecated: Use At(node.Name()).Entity.
 func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
@@ -209,7 +222,8 @@ func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	return r, nil
 }
 
-// Entity says where the entity of a key is, and why there.
+// Entity returns the location and status of an entity, and the reasons for the placement of its shard. It does not
+// start the entity. The node of r must declare the kind.
 func (r Remote) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
 	i, err := banyan.Call(ctx, r.at, entityQuery{kind, key})
 	return i, notStarted(err)

@@ -23,29 +23,43 @@ func init() {
 	banyan.RegisterCall[figuresQuery]("") // it may get fields
 }
 
-// EntityFigures is how the entities of one kind are on one node. Starts, Failed and Moves count from the node's start.
+// EntityFigures holds the statistics of one kind of entities on one node. Starts, Failed and Moves are totals since
+// the node started.
 type EntityFigures struct {
-	Kind   string
-	Node   banyan.Atom
-	Shards int         // that are here
-	Awake  int         // entities that run
-	Starts uint64      // how often one was started: at its first message, after a sleep or a crash, or since it was due
-	Failed uint64      // how often one could not be started
-	Moves  uint64      // shards that came from other nodes, which had them until then
-	Hot    []HotEntity // the busiest first
+	// Kind is the name of the kind.
+	Kind string
+	// Node is the node that the statistics are from.
+	Node banyan.Atom
+	// Shards is the number of shards on the node.
+	Shards int
+	// Awake is the number of running entities.
+	Awake int
+	// Starts counts entity starts: at a first message, after an idle stop or a crash, or because work was due.
+	Starts uint64
+	// Failed counts the starts that failed.
+	Failed uint64
+	// Moves counts the shards that the node has taken over from other nodes.
+	Moves uint64
+	// Hot lists the busiest entities, busiest first, if they were requested.
+	Hot []HotEntity
 }
 
-// HotEntity is an entity that gets many messages.
+// HotEntity describes the load of a busy entity. See [Placer.Entities].
 type HotEntity struct {
-	Key   string
-	Rate  float64 // messages in a second, lately
-	Queue int     // messages that wait
+	// Key is the entity's key.
+	Key string
+	// Rate is the number of messages received per second, measured over about 250 ms.
+	Rate float64
+	// Queue is the number of messages waiting in its mailbox.
+	Queue int
 }
 
-// EntityReport is how entities are on several nodes.
+// EntityReport holds the entity statistics of all nodes. It is returned by [Remote.AllEntities].
 type EntityReport struct {
-	List   []EntityFigures
-	Silent []banyan.Atom // nodes that gave no answer in time, or run an older program
+	// List has an element for each kind on each node, sorted by kind and then by node.
+	List []EntityFigures
+	// Silent lists the nodes that did not answer in time, or that run an older build.
+	Silent []banyan.Atom
 }
 
 // kindFigures are what a node counts of one kind. They may be read at any time.
@@ -60,8 +74,11 @@ const (
 	figuresTime = time.Second            // that one node has to answer, when all are asked
 )
 
-// Entities tells how the entities of each kind are on this node, with so many of the busiest keys. Without keys it
-// reads a few counters; with them it looks at all entities twice, a quarter of a second apart.
+// Entities returns the statistics of each kind of entities on this node, sorted by kind.
+//
+// If hottest is positive, the result lists up to that many of each kind's busiest entities, but at most 100. To
+// measure them, Entities scans all entities twice, and blocks for 250 ms between the scans. Otherwise it only reads
+// a few counters.
 func (p *Placer) Entities(ctx context.Context, hottest int) []EntityFigures {
 	var hot map[*entityKind][]HotEntity
 	if hottest > 0 && len(p.kinds) > 0 {
@@ -112,7 +129,7 @@ func colder(a, b HotEntity) int {
 	return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue), strings.Compare(a.Key, b.Key))
 }
 
-// AllEntities is [Remote.AllEntities] on this node.
+// AllEntities returns the entity statistics of all nodes. See [Remote.AllEntities].
 //
 // Deprecated: Use At(node.Name()).AllEntities.
 func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
@@ -143,13 +160,16 @@ func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
 	return r
 }
 
-// Entities is Placer.Entities of that node.
+// Entities returns the statistics of each kind of entities on the node of r. See [Placer.Entities] for the meaning
+// of hottest.
 func (r Remote) Entities(ctx context.Context, hottest int) ([]EntityFigures, error) {
 	got, err := banyan.Call(ctx, r.at, figuresQuery{Hottest: hottest})
 	return got.List, notStarted(err)
 }
 
-// AllEntities is Entities of all nodes.
+// AllEntities returns the statistics of each kind of entities on every node. A node that does not answer within a
+// second is listed in the report's Silent field, and does not cause an error. See [Placer.Entities] for the meaning
+// of hottest.
 func (r Remote) AllEntities(ctx context.Context, hottest int) (EntityReport, error) {
 	got, err := banyan.Call(ctx, r.at, figuresQuery{Hottest: hottest, All: true})
 	return got, notStarted(err)

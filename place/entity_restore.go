@@ -29,24 +29,28 @@ func init() { // these may get fields
 	banyan.RegisterType[restoreReply]("#{}")
 }
 
-// RestoreOptions are the options of [Remote.Restore].
+// RestoreOptions configures [Remote.Restore].
 type RestoreOptions struct {
-	// DryRun compares and checks the state, but changes nothing. It does not check unique values.
+	// DryRun validates the backed-up state and compares it with the current one, but changes nothing. It does not
+	// check [Unique] values.
 	DryRun bool
-	// Reminders replaces the entity's reminders with those of the backup. Overdue ones fire at once, even if they have
-	// fired before. By default an existing entity keeps its reminders, and a deleted one gets back those that repeat
-	// or are not due yet. If reminders call other restored entities, pause [AllWork] until all are restored.
+	// Reminders replaces the entity's reminders with those in the backup. Overdue reminders fire immediately, even
+	// if they have fired before. By default, an existing entity keeps its current reminders, and a deleted entity
+	// gets back those that repeat or are not yet due. If reminders call other restored entities, pause [AllWork]
+	// until all of them are restored.
 	Reminders bool
 }
 
-// RestoreResult describes an entity just before [Remote.Restore].
+// RestoreResult reports how an entity compared with its backup just before [Remote.Restore].
 type RestoreResult struct {
+	// Existed reports whether a state was stored for the key.
 	Existed bool
-	// Differed is false if there was nothing to restore.
+	// Differed reports whether the entity differed from the backup. If it is false, there was nothing to restore.
 	Differed bool
-	// OtherReminders reports that the entity is left with other reminders than it has in the backup.
+	// OtherReminders reports whether the entity's reminders after the restore differ from those in the backup.
 	OtherReminders bool
-	// Caveats says, for people, what differs from a restore of the cluster for this entity. It may be "".
+	// Caveats describes, for display, how the result for this entity differs from a restore of the whole cluster.
+	// It may be empty.
 	Caveats string
 }
 
@@ -58,16 +62,22 @@ type restoreReply struct {
 	LogMissing bool
 }
 
-// Restore replaces the state of an entity with that in a backup, or recreates the entity, as [Remote.Set] does with
-// [AnyVersion]. It keeps the stored form, including fields that the running build does not know. [ExpireAfter] counts
-// from the restore.
+// Restore replaces the state of an entity with its state in a backup, or recreates the entity if it was deleted. e
+// must come from [ReadBackup]. The replacement is unconditional, like [Remote.Set] with [AnyVersion]. It preserves
+// the stored form, including fields that the running build does not know. [ExpireAfter] counts from the time of the
+// restore.
 //
-// The calls that the restore undoes lose their receipts, so a repeat with the same key of [Once] or from the same
-// reminder takes effect again. Log entries that were deleted with the entity come back, up to 64 MiB, and consumers do
-// not get them again. Later log entries stay. So does the outbox: a job or a post that has been canceled or has run
-// since the backup does not come back, even if the restored state expects it.
+// A restore affects the entity's other data as follows:
 //
-// The errors are [ErrInvalidState] if the running build cannot read the state, [ErrTaken] and [ErrProtected].
+//   - The calls that it undoes lose their stored replies. A repeat with the same [Once] key, or from the same
+//     reminder, takes effect again.
+//   - Log entries that were deleted with the entity are restored, up to 64 MiB, and are not delivered to consumers
+//     again. Later log entries are kept.
+//   - Pending posts and jobs are unchanged. A post or job that has run or was canceled since the backup is not
+//     restored, even if the restored state expects it.
+//
+// Restore returns [ErrInvalidState] if the running build cannot read the state, [ErrTaken] if another entity holds
+// one of its [Unique] values, and [ErrProtected] for the built-in kinds that hold jobs and workflow runs.
 func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (RestoreResult, error) {
 	m := restoreQuery{e.Kind, o.DryRun, restoreEntity{Key: e.Key, Backup: e.record, Reminders: o.Reminders}}
 	reply, err := atMostOnce(ctx, receiverName(e.Kind, e.Key), reflect.ValueOf(m), func() (restoreReply, error) {

@@ -27,11 +27,13 @@ func init() {
 	errclass.SetClassifier(func(err error) []byte { return classify(err).Encode() })
 }
 
-// Temporary marks an error after which the same request may succeed. It is not stored for a key of [Once], so a repeat
-// runs the handler again, and service.Answer responds with 503 unless service.Error has declared a status.
+// Temporary wraps err to mark it as temporary: the same request may succeed later. It returns nil if err is nil.
 //
-// The result wraps err, and keeps its meaning only if it is wrapped with %w. Its text ends in " [banyan:temporary]",
-// for nodes of earlier releases. Temporary(nil) is nil.
+// A temporary error is not stored as the reply for a [Once] key, so a repeated call runs the handler again.
+// service.Answer responds with 503, unless service.Error has declared a status for the error.
+//
+// To keep the mark when you wrap the result, use %w. The error's text ends in " [banyan:temporary]", so that nodes
+// running earlier releases recognize it.
 func Temporary(err error) error {
 	if err == nil {
 		return nil
@@ -39,17 +41,21 @@ func Temporary(err error) error {
 	return failure.MarkTemporary.Wrap(err)
 }
 
-// ErrorClass says how to continue after an error. See [Classify].
+// ErrorClass describes whether and when a failed request can be retried. It is returned by [Classify].
 type ErrorClass struct {
-	// Temporary means that the same request may succeed later, and Maybe that it may have taken effect.
+	// Temporary reports whether the same request may succeed later. Maybe reports whether the request may have
+	// taken effect despite the error.
 	Temporary, Maybe bool
-	// These are the marks of [Permanent] and [RetryAfter].
-	Permanent  bool
+	// Permanent reports whether the error was marked with [Permanent].
+	Permanent bool
+	// RetryAfter is the delay before the next attempt, such as that given to [RetryAfter] or [NotNow]. It is zero
+	// if the error specifies none.
 	RetryAfter time.Duration
 }
 
-// Classify judges an error as receipts, the scheduler and service.Answer do, for programs that retry on their own. The
-// error of a call has the same class on every node, and when it comes from a receipt.
+// Classify returns the class of err, for programs that do their own retries. It applies the same rules as [Once],
+// the retries of jobs, posts and reminders, and service.Answer. The error of a call has the same class on every
+// node, and when it is replayed from a stored reply. Classify returns the zero ErrorClass if err is nil.
 func Classify(err error) ErrorClass {
 	v := classify(err)
 	return ErrorClass{v.Temporary, v.Maybe, v.Permanent, v.After}

@@ -10,52 +10,59 @@ import (
 )
 
 var (
-	// ErrNowhere: no node runs the process, or none can be reached that does. It comes with banyan.ErrNotDelivered:
-	// sent again, the message is not handled twice.
+	// ErrNowhere is returned when no reachable node runs the destination process. The error of a call or cast also
+	// matches [banyan.ErrNotDelivered], so the message is safe to send again.
 	ErrNowhere = errors.New("it runs nowhere at the moment")
-	// ErrNotStarted: this node takes no part in the placement of the process. Give it to Start.
+	// ErrNotStarted is returned when a node has not called [Start], or was started without the declaration that an
+	// operation needs. Pass the declaration to service.Main or Start.
 	ErrNotStarted = errors.New("place.Start was not called for it on this node")
-	// ErrNoChild: the tree is declared without it.
+	// ErrNoChild is returned when a [Tree] has no child with the given name.
 	ErrNoChild = errors.New("no such child")
-	// ErrStale: another node has the place by now, or may have it. Whoever gets this must not go on.
+	// ErrStale is returned when another node has taken over a process, or may have, so that the former holder's
+	// fencing token is no longer valid. The former holder must stop its work.
 	ErrStale = store.ErrStale
-	// ErrNotSaved is returned by a move, a stop or a drain that took place, but lost changes to a state with
-	// [SavedEvery] or [SavedOnMove], or those of Terminate: the last save kept failing, or the last turn was cut short.
+	// ErrNotSaved is returned when a move, stop or drain completed but lost changes to a state: either changes to a
+	// [SavedEvery] or [SavedOnMove] state, or changes made by Terminate. This happens when the final save keeps
+	// failing, or the last turn is interrupted.
 	ErrNotSaved = errors.New("its latest changes were not saved")
-	// ErrStateTooLarge is the error of a turn whose state, reminders and changed elements of a [Map] do not fit into
-	// one commit of about 4 MiB. Nothing of the turn is saved, and repeating it does not help. The error of
-	// a post, job argument, log entry or workflow value that exceeds its own limit matches it too.
+	// ErrStateTooLarge is returned when a turn's state, reminders and changed [Map] elements do not fit into one
+	// commit of about 4 MiB. Nothing from the turn is saved, and retrying does not help. It is also returned when a
+	// post, job argument, log entry or workflow value exceeds its own size limit.
 	ErrStateTooLarge = codec.ErrTooLarge
-	// ErrKeyReused is the error of a call whose key of [Once] was first used with another message.
+	// ErrKeyReused is returned when a call's [Once] key was already used with a different message.
 	ErrKeyReused = errors.New("the idempotency key was used for another message")
-	// ErrInvalidKey is the error of a call whose key of [Once] is too long.
+	// ErrInvalidKey is returned when a call's [Once] key is longer than 255 bytes.
 	ErrInvalidKey = errors.New("invalid idempotency key")
-	// ErrInvalidEntityKey is returned for a key of an entity that is empty, is not UTF-8, or exceeds 200 bytes.
+	// ErrInvalidEntityKey is returned when an entity key is empty, is not valid UTF-8, or exceeds 200 bytes.
 	ErrInvalidEntityKey = errors.New("invalid key")
-	// ErrOutboxFull is the error of a post or a job while too many earlier ones are waiting. Try again later.
+	// ErrOutboxFull is returned when a post or job cannot be added because too many earlier ones are pending. Try
+	// again later.
 	ErrOutboxFull = errors.New("the outbox is full")
-	// ErrOverloaded is the error of a call that an entity or singleton refuses because it could not answer before the
-	// deadline. It comes with banyan.ErrNotDelivered: the call had no effect. Try again later.
+	// ErrOverloaded is returned when an entity or singleton rejects a call because it could not answer before the
+	// call's deadline. The error also matches [banyan.ErrNotDelivered]: the call had no effect. Try again later.
 	ErrOverloaded = errors.New("the process is overloaded")
-	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not
-	// declare it has shards of the kind. A turn that takes a value of a [Unique] index fails with it, too. Its text
-	// has the progress.
+	// ErrIndexIncomplete is returned when an index is queried while it is being built, or while a node that does
+	// not declare it holds shards of the kind. A turn that takes a value of a [Unique] index at such a time fails
+	// with it too. The error's text reports the progress.
 	ErrIndexIncomplete = errors.New("the index is not complete yet")
-	// ErrTaken is the error of a turn that takes a value of a [Unique] index which another entity has.
+	// ErrTaken is returned when a turn takes a value of a [Unique] index that another entity holds.
 	ErrTaken = errors.New("the value is taken")
-	// ErrInvalidPage is returned for a page of a log or an index whose cursor or limit is invalid.
+	// ErrInvalidPage is returned when the cursor or limit for a page of a log or index is invalid.
 	ErrInvalidPage = errors.New("invalid page")
-	// ErrNoEntry is returned for the cursor of a log entry that has been deleted or has expired.
+	// ErrNoEntry is returned when a cursor refers to a log entry that has been deleted or has expired.
 	ErrNoEntry = errors.New("no such entry")
-	// ErrNoEntity is the error of a call whose message is only for an entity that exists: see [Entities].
+	// ErrNoEntity is returned when a call's message has an IfExists method that returns true, and no state is
+	// stored for the key. See [Entities].
 	ErrNoEntity = errors.New("no such entity")
-	// ErrChanged is returned by [Remote.Set] if the entity does not have the expected version.
+	// ErrChanged is returned by [Remote.Set] when the stored state does not have the expected version.
 	ErrChanged = errors.New("the stored state is not the expected one")
-	// ErrInvalidState is returned by [Remote.Set] for JSON that does not fit the type of the state.
+	// ErrInvalidState is returned by [Remote.Set] when the JSON is not a valid state of the kind, and by
+	// [Remote.Restore] when the running build cannot read the state in the backup.
 	ErrInvalidState = errors.New("invalid state")
-	// ErrProtected is returned for a command on one of Banyan's own kinds that would break jobs or workflows. Its text
-	// names the command to use instead.
+	// ErrProtected is returned when an operation on one of Banyan's built-in kinds would break jobs or workflows.
+	// The error's text names the command to use instead.
 	ErrProtected = errors.New("refused")
-	// ErrNoDeadLetter is returned for the id of a dead letter that does not exist, or no longer does.
+	// ErrNoDeadLetter is returned when no [DeadLetter] has the given ID, for example because it has already been
+	// retried or discarded.
 	ErrNoDeadLetter = store.ErrNoLetter
 )

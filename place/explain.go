@@ -27,24 +27,33 @@ func init() {
 	banyan.RegisterError("place.inbox", errInbox)
 }
 
-// Explanation says where a placed process is, and why.
+// Explanation describes where a process runs and why. It is returned by [Remote.Explain].
 type Explanation struct {
-	Name  string
-	Node  banyan.Atom // "": it has none
-	Token uint64
-	State string
-	Nodes []Candidate // the best one first
-}
-
-// Candidate is a node as a place for a process.
-type Candidate struct {
+	// Name is the name of the singleton, tree, child or entity.
+	Name string
+	// Node is the node that holds the process, or that plans the placement of a tree. It is empty if there is none.
 	Node banyan.Atom
-	Here bool // it is there
-	Fits bool // it may be started there now
-	Why  string
+	// Token is the holder's fencing token. See [Token].
+	Token uint64
+	// State describes the status of the process, for display.
+	State string
+	// Nodes lists the candidate nodes. For a process, they are ranked with the best first.
+	Nodes []Candidate
 }
 
-// Explain is [Remote.Explain] on this node.
+// Candidate describes how suitable a node is for running a process.
+type Candidate struct {
+	// Node is the name of the node.
+	Node banyan.Atom
+	// Here reports whether the process is on this node.
+	Here bool
+	// Fits reports whether the process could be started on this node now.
+	Fits bool
+	// Why explains the node's rank, or why it is not eligible, for display.
+	Why string
+}
+
+// Explain reports where the named process runs and why. See [Remote.Explain].
 //
 // Deprecated: Use At(node.Name()).Explain.
 func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) {
@@ -82,14 +91,14 @@ func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) 
 	return e, nil
 }
 
-// Stop is [Remote.Stop] on this node.
+// Stop gracefully stops the named tree or children. See [Remote.Stop].
 //
 // Deprecated: Use At(node.Name()).Stop, which is recorded in the audit trail.
 func (p *Placer) Stop(ctx context.Context, name string) error {
 	return p.tell(ctx, name, (*Supervisor).Stop)
 }
 
-// Restart is [Remote.Restart] on this node.
+// Restart restarts the named tree or children. See [Remote.Restart].
 //
 // Deprecated: Use At(node.Name()).Restart, which is recorded in the audit trail.
 func (p *Placer) Restart(ctx context.Context, name string) error {
@@ -116,19 +125,23 @@ func (p *Placer) treeOf(name string) (t *Supervisor, child string, ok bool) {
 	return nil, "", false
 }
 
-// Explain says where a placed process is, and how the nodes compare as places for it. name is that of a singleton, of a
-// tree, of a child like "ingest/reader/7", or of an entity: "cart/user-42".
+// Explain reports where a process runs, and ranks the nodes as candidates for it. name is the name of a singleton
+// or a tree, a child such as "ingest/reader/7", or an entity such as "cart/user-42". Explain returns
+// [ErrNotStarted] if the node of r does not declare it, and [ErrNoChild] if the tree has no such child.
 func (r Remote) Explain(ctx context.Context, name string) (Explanation, error) {
 	return r.ask(ctx, askExplain, name)
 }
 
-// Stop stops a tree, or some of its children, gracefully. They stay stopped: see [Supervisor.Stop].
+// Stop gracefully stops a tree or some of its children, which stay stopped until [Remote.Restart] is called. name
+// is a tree such as "ingest", all copies of a child such as "ingest/reader", or one copy such as "ingest/reader/7".
+// A singleton cannot be stopped. Stop waits for at most a minute; see [Supervisor.Stop].
 func (r Remote) Stop(ctx context.Context, name string) error {
 	_, err := r.ask(ctx, askStop, name)
 	return err
 }
 
-// Restart starts a tree again, or some of its children: see Supervisor.Restart.
+// Restart restarts a tree or some of its children, whether they are stopped or running, and returns when they run.
+// name has the same form as for [Remote.Stop]. Restart waits for at most a minute; see [Supervisor.Restart].
 func (r Remote) Restart(ctx context.Context, name string) error {
 	_, err := r.ask(ctx, askRestart, name)
 	return err

@@ -21,12 +21,15 @@ import (
 
 func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
 
-// Export writes the states of all entities to w, as they were at one moment between the call and its return. Turns
-// continue meanwhile. Each line is a JSON object with "key" and "state", which has the form of [Remote.Get]. The lines
-// are in no particular order. After an error, what has been written is incomplete. If another build has stored a
-// state with other fields, its line begins with a member "warning".
+// Export writes a consistent snapshot of the states of all entities of the kind to w. The snapshot is taken at one
+// moment during the call, and entities keep handling messages meanwhile. The kind must be readable by [Kind.Peek].
 //
-// The database keeps the old versions of rows until Export returns. It may fail if w pauses for 10 seconds.
+// The output has one JSON object per line, in no particular order, with the members "key" and "state". The state
+// has the same form as in [Remote.Get]. If another build stored a state with different fields, its line begins with
+// a member "warning". If Export returns an error, the output is incomplete.
+//
+// The database retains old versions of rows until Export returns. Export may fail if a write to w blocks for 10
+// seconds.
 func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
 	r, err := k.reader(ctx)
 	if err == nil {
@@ -113,7 +116,9 @@ func (k clientKind) export(ctx context.Context, w io.Writer) error {
 	return At(node).Export(ctx, k.d.name, w)
 }
 
-// Export is [Kind.Export] for a kind that the node has declared. A node serves four at a time.
+// Export writes a consistent snapshot of the states of all entities of a kind to w, as [Kind.Export] does. The node
+// of r must declare the kind. A node serves up to four exports at a time, and rejects more with a [Temporary]
+// error.
 func (r Remote) Export(ctx context.Context, kind string, w io.Writer) error {
 	for m := (exportQuery{Kind: kind}); ; {
 		piece, err := banyan.Call(ctx, r.at, m, banyan.Timeout(exportIdle))

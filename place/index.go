@@ -22,10 +22,11 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// KeyIndex finds the keys of a kind by a value of their state. It is an [Option] of [Entities].
+// KeyIndex finds the keys of entities by a value computed from their state. Create one with [Index], and pass it to
+// [Entities] as an [Option].
 type KeyIndex[V cmp.Ordered] struct{ x *index }
 
-// Hit is an entity that an index lists.
+// Hit is one result of a [KeyIndex] query: the key of an entity and its indexed value.
 type Hit[V cmp.Ordered] struct {
 	Key   string `json:"key"`
 	Value V      `json:"value"`
@@ -49,19 +50,22 @@ const (
 	maxIndexName = 64
 )
 
-// Index applies to [Entities]. It declares an index on one value, for range queries that return keys. To list states in
-// pages, use [IndexBy].
+// Index declares an index on one value of an entity's state, for range queries that return keys. It applies to
+// [Entities]. To list entities with their states in pages, use [IndexBy].
 //
 //	var inDebt = place.Index("debt", func(w *Wallet) (int64, bool) { return w.Cents, w.Cents < 0 })
 //	var wallets = place.Entities("wallet", NewWallet, place.Transactional(), inDebt)
 //
-// of returns the value of a state, and whether to list it at all. It runs in every turn that may change the state, and
-// its result commits with the state. It must depend on saved fields only, and must not change them. If it panics, or
-// returns NaN or a string of more than 512 bytes, the turn fails.
+// The function of returns the value to index, and whether to include the entity. It runs in every turn that may
+// change the state, and its result commits with the state. It must depend only on saved fields, and must not modify
+// them. If it panics, or returns NaN or a string longer than 512 bytes, the turn fails.
 //
-// The kind must be [Transactional] or [Saved]. An index that is added to stored entities is built in the background,
-// from the states that [Kind.Peek] returns. Until then its queries fail with [ErrIndexIncomplete]. If you change what
-// of returns for a state, give the index a new name.
+// The kind must be [Transactional] or [Saved] in the database, and can have up to 16 indexes. Each index belongs to
+// one kind, and needs a name of 1 to 64 bytes that is unique within that kind.
+//
+// An index that is added to a kind with stored entities is built in the background, from the states that
+// [Kind.Peek] returns. Until it is complete, queries fail with [ErrIndexIncomplete]. If you change what the
+// function returns for a state, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
 	x.evaluate = func(state any) (string, bool) {
@@ -91,20 +95,24 @@ func (x *index) addTo(d *declaration) {
 	}
 }
 
-// Lookup yields the entities whose value is v, in the order of their keys.
+// Lookup returns an iterator over the entities whose indexed value equals v, in key order. It reads the index as
+// [KeyIndex.Range] does.
 func (k *KeyIndex[V]) Lookup(ctx context.Context, v V) iter.Seq2[Hit[V], error] {
 	value := encodeOrdered(v)
 	return k.query(ctx, store.Query{From: store.Position{Name: value}, To: value + "\x00", Bounded: true})
 }
 
-// Range yields the entities whose value is at least from and less than to, ordered by value and then by key. Like
-// [Kind.Keys] it reads a page at a time, so an entity whose value changes meanwhile may be seen twice or not at all. An
-// error ends the sequence.
+// Range returns an iterator over the entities whose indexed value is at least from and less than to, ordered by
+// value and then by key. Iteration stops after an error.
+//
+// Like [Kind.Keys], Range reads one page at a time, so an entity whose value changes during the iteration may
+// appear twice or not at all.
 func (k *KeyIndex[V]) Range(ctx context.Context, from, to V) iter.Seq2[Hit[V], error] {
 	return k.query(ctx, store.Query{From: store.Position{Name: encodeOrdered(from)}, To: encodeOrdered(to), Bounded: true})
 }
 
-// From is [KeyIndex.Range] without an upper bound.
+// From returns an iterator over the entities whose indexed value is at least from. It is like [KeyIndex.Range]
+// without an upper bound.
 func (k *KeyIndex[V]) From(ctx context.Context, from V) iter.Seq2[Hit[V], error] {
 	return k.query(ctx, store.Query{From: store.Position{Name: encodeOrdered(from)}})
 }
@@ -292,10 +300,12 @@ func (w *wakeups) backfill(ctx context.Context) error {
 	}
 }
 
-// IndexStatus says how far an index has been built.
+// IndexStatus reports the progress of building an index. It is returned by [Remote.Indexes].
 type IndexStatus struct {
+	// Name is the name of the index.
 	Name string
-	// Missing is the number of Shards in which it is not complete. Both are 0 once it is.
+	// Missing is the number of shards in which the index is incomplete, out of a total of Shards. Both are 0 once
+	// the index is complete.
 	Missing, Shards int
 }
 
@@ -304,7 +314,7 @@ func init() {
 	banyan.RegisterCall[indexQuery]("") // it may get fields
 }
 
-// Indexes returns the indexes of a kind that the node has declared.
+// Indexes returns the build status of each index of a kind. The node of r must declare the kind.
 func (r Remote) Indexes(ctx context.Context, kind string) ([]IndexStatus, error) {
 	list, err := banyan.Call(ctx, r.at, indexQuery{kind})
 	return list, notStarted(err)

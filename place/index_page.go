@@ -21,12 +21,13 @@ import (
 
 func init() { banyan.RegisterCall[rowsQuery]("") } // it may get fields
 
-// Sortable lists the types of columns.
+// Sortable is the constraint for the value of a [Column].
 type Sortable interface {
 	cmp.Ordered | ~bool | time.Time
 }
 
-// Column is a part of an index of [IndexBy].
+// Column is a sort column or a filter of an index declared with [IndexBy]. Create one with [Asc], [Desc] or
+// [Where].
 type Column[S any] struct {
 	columnType
 	value  func(S) string
@@ -38,13 +39,14 @@ type columnType struct {
 	descending bool
 }
 
-// Asc is a column in ascending order.
+// Asc returns a column for [IndexBy] that sorts entities by the given function's result, in ascending order.
 func Asc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, false) }
 
-// Desc is a column in descending order.
+// Desc returns a column for [IndexBy] that sorts entities by the given function's result, in descending order.
 func Desc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, true) }
 
-// Where applies to [IndexBy]. It adds no column, but lists only the entities for which listed returns true.
+// Where returns a filter for [IndexBy]: the index includes only the entities for which listed returns true. A
+// filter does not affect the order, and does not count as a column in the prefix of [PageIndex.Page].
 func Where[S any](listed func(S) bool) Column[S] { return Column[S]{filter: listed} }
 
 func columnOf[S any, V Sortable](of func(S) V, descending bool) Column[S] {
@@ -95,27 +97,33 @@ func (t columnType) directed(encoded string) string {
 	return string(b)
 }
 
-// PageIndex lists the entities of a kind in the order of several columns. It is an [Option] of [Entities].
+// PageIndex lists the entities of a kind in pages, sorted by one or more columns. Create one with [IndexBy], and
+// pass it to [Entities] as an [Option].
 type PageIndex[S any] struct {
 	x       *index
 	columns []columnType
 }
 
-// Row is an entity that a [PageIndex] lists. Its state is read as by [Kind.Peek].
+// Row is one result of [PageIndex.Page]: the key of an entity and its committed state, as [Kind.Peek] returns it.
 type Row[S any] struct {
 	Key   string `json:"key"`
 	State S      `json:"state"`
 }
 
-// IndexBy applies to [Entities]. It declares an index that lists entities with their states, in pages. Its columns
-// together can have 512 bytes, and entities that are equal in all are in the order of their keys. The rules of [Index]
-// apply; use that only to query a range of values.
+// IndexBy declares an index that lists entities with their states, in pages. It applies to [Entities]. Entities are
+// sorted by the columns in the order given, and then by key.
 //
 //	var byDue = place.IndexBy("due",
 //		place.Asc(func(a *Account) string { return a.Status }),
 //		place.Desc(func(a *Account) int64 { return a.Due }))
+//	var accounts = place.Entities("account", NewAccount, place.Transactional(), byDue)
 //
-// A change to the types or directions of the columns builds the index again. For any other change, give it a new name.
+//	rows, next, err := byDue.Page(ctx, "", 50, "open") // the first 50 accounts whose Status is "open"
+//
+// The column values of an entity can total 512 bytes. The rules of [Index] apply to the kind and to the column
+// functions. Use Index only if you need to query a range of values.
+//
+// Changing the types or directions of the columns rebuilds the index. For any other change, give it a new name.
 func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 	columns = slices.Clone(columns)
 	p := &PageIndex[S]{x: &index{name: name, id: name + ":", state: reflect.TypeFor[S]()}}
@@ -144,12 +152,19 @@ func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 
 func (p *PageIndex[S]) apply(d *declaration) { p.x.addTo(d) }
 
-// Page returns up to limit entities, at most 1,000, whose first columns have the values in prefix. It starts no
-// process. cursor is "" for the first page, and then the next of the one before. next is "" if there are no more.
+// Page returns up to limit entities in index order, and the cursor of the next page. It does not start any entity.
+// Pass "" as the cursor for the first page, and the previous call's next for each later one. next is "" after the
+// last page.
 //
-// A cursor is encrypted, so it reveals nothing, and is valid on all nodes for this index and prefix only. Any other is
-// an [ErrInvalidPage]. An entity whose columns change between two pages may be seen twice or not at all. A page ends
-// early if its states exceed 4 MiB.
+// If prefix is given, Page returns only the entities whose leading columns equal those values. Each value must
+// match its column's type: a string for a string column, a signed integer for a signed integer column, and so on.
+//
+// limit must be from 1 to 1,000. A page is cut short if its states exceed 4 MiB. An entity whose columns change
+// between two pages may appear twice or not at all.
+//
+// Cursors are encrypted, so they reveal nothing to clients. A cursor is valid on every node, but only for the same
+// index and prefix. Page returns [ErrInvalidPage] for an invalid cursor or limit, and [ErrIndexIncomplete] while
+// the index is being built.
 func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefix ...any) (rows []Row[S], next string, err error) {
 	q := rowsQuery{Index: p.x.id, Cursor: cursor, Limit: limit}
 	r, err := readerAmong(ctx, p.x.kinds)

@@ -10,8 +10,8 @@ import (
 	"github.com/banyan-go/banyan/internal/errclass"
 )
 
-// Encode returns v as the argument of a job is stored, for a state that keeps values of types that it does not know.
-// With T = error, the result decodes like an error from another node.
+// Encode encodes v in the format in which job arguments are stored. It lets a state hold values whose types it does
+// not know. If T is error, the result decodes like an error received from another node.
 //
 // Deprecated: Only package workflow needs it. Store the value in a typed field of the state, or use encoding/json.
 func Encode[T any](v T) ([]byte, error) {
@@ -22,10 +22,11 @@ func Encode[T any](v T) ([]byte, error) {
 	return data, err
 }
 
-// Decode is the reverse of [Encode]. T may have gained or lost fields since. Any change that would misread a value,
-// such as another type or a renamed field, is an error.
+// Decode decodes data written by [Encode]. T may have gained or lost fields since then. Decode returns an error for
+// any change that would misread a value, such as a changed type or a renamed field.
 //
-// Deprecated: Use it only for data that [Encode] has written. Store new values in typed fields, or use encoding/json.
+// Deprecated: Use it only for data that [Encode] has written. Store new values in typed fields, or use
+// encoding/json.
 func Decode[T any](data []byte) (v T, err error) {
 	err = decodeItem(data, reflect.ValueOf(&v))
 	if stored, isError := any(&v).(*error); isError {

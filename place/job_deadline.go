@@ -20,10 +20,13 @@ import (
 // due by then. One in the queue of its runner is taken out by a timer, because it may wait there for a permit, a worker
 // or the end of a pause. A job in the backlog on disk expires when it reaches that queue.
 
-// Deadline applies to [Jobs] and [Cron]. It gives a job up when d has passed since it was first due, whatever it is
-// waiting for. No attempt starts after that, and the context of a running one is canceled. The job becomes a
-// [DeadLetter], or [OnFailure] gets an error that matches context.DeadlineExceeded and the last declared error. The
-// retry of a dead letter has a new deadline.
+// Deadline limits the total time of a job, including waits and retries, to d from when it was first due. It applies
+// to [Jobs] and [Cron]. By default there is no deadline. To limit a single attempt, use [JobTimeout].
+//
+// After the deadline no attempt starts, and the context of a running attempt is canceled. The job becomes a
+// [DeadLetter], unless [OnFailure] reports it. The error passed to OnFailure matches [context.DeadlineExceeded],
+// and also the job's last error if that was declared with [banyan.RegisterError] or service.Error. A dead letter
+// that is retried gets a new deadline.
 func Deadline(d time.Duration) Option {
 	return option{"Deadline", func(decl *declaration) { decl.job.deadline = min(d, maxTTL) }}
 }

@@ -39,39 +39,45 @@ const (
 	maxTenant          = 100
 )
 
-// JobTimeout applies to [Jobs] and [Cron]. It cancels the context of an attempt after d. The default is a minute.
+// JobTimeout limits each attempt of a job to d, after which the attempt's context is canceled. It applies to [Jobs]
+// and [Cron]. The default is one minute. To limit all attempts together, use [Deadline].
 func JobTimeout(d time.Duration) Option {
 	return option{"JobTimeout", func(decl *declaration) { decl.job.timeout = d }}
 }
 
-// Grace applies to [Jobs] and [Cron]. It sets how long a job may continue once its node drains or stops, within the
-// deadline of the drain. Its context is then canceled, and another node runs it again. That does not count as a
-// failure. The default is five seconds.
+// Grace sets how long a running job may continue after its node begins to drain or stop, within the deadline of the
+// drain. It applies to [Jobs] and [Cron]. The default is five seconds.
+//
+// After that, the job's context is canceled, and another node runs the job again. The interrupted attempt does not
+// count as a failure.
 func Grace(d time.Duration) Option {
 	return option{"Grace", func(decl *declaration) { decl.job.grace = d }}
 }
 
-// Interruptible applies to [Jobs] and [Cron]. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or
-// [Named], its context is canceled too. The error that it then returns is no failure, and [OnFailure] is not called. If
-// it returns nil, its [Reply] is still posted. For a step of a workflow, see workflow.AsJob.
+// Interruptible cancels the context of a running job when the job is canceled by [Cancel] or [Job.Cancel], or
+// replaced through [Named]. It applies to [Jobs] and [Cron]. By default, a running attempt continues.
+//
+// An error that the interrupted job returns does not count as a failure, and [OnFailure] is not called. If the job
+// returns nil, its [Reply] is still posted. For a workflow step, see workflow.AsJob.
 func Interruptible() Option {
 	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }
 
-// Concurrency applies to [Jobs] and [Cron]. It limits how many jobs of a type run at a time on each node. The default
-// is 16.
+// Concurrency limits how many jobs of a type run at a time on each node. It applies to [Jobs] and [Cron]. The
+// default is 16. For a cluster-wide limit, use [Limit].
 func Concurrency(n int) Option {
 	return option{"Concurrency", func(d *declaration) { d.job.concurrency = n }}
 }
 
-// Limit applies to [Jobs] and [Cron]. It limits how many jobs of a type run at a time in the whole cluster. Jobs on a
-// node that has been cut off for more than a few seconds no longer count.
+// Limit limits how many jobs of a type run at a time in the whole cluster. It applies to [Jobs] and [Cron]. By
+// default there is no cluster-wide limit. Jobs on a node that has been unreachable for more than a few seconds no
+// longer count toward it.
 func Limit(n int) Option {
 	return option{"Limit", func(d *declaration) { d.job.limits.Total = max(n, 0) }}
 }
 
-// Rate applies to [Jobs] and [Cron]. It lets at most n attempts start in the whole cluster in any period. After a small
-// burst, the starts are spread evenly over the period.
+// Rate limits a job type to starting n attempts in any period, in the whole cluster. It applies to [Jobs] and
+// [Cron]. After a small initial burst, starts are spread evenly over the period. By default there is no rate limit.
 func Rate(n int, period time.Duration) Option {
 	return option{"Rate", func(d *declaration) {
 		d.job.limits.Starts, d.job.limits.Period = n, period
@@ -81,11 +87,11 @@ func Rate(n int, period time.Duration) Option {
 	}}
 }
 
-// LimitBy applies to [Jobs] and [Cron]. It groups jobs by a key, such as their tenant, and lets at most n jobs with the
-// same key run at a time in the whole cluster. If n is 0, there is no such limit.
+// LimitBy groups jobs by a key computed from their argument, such as a tenant, and lets at most n jobs with the
+// same key run at a time in the whole cluster. It applies to [Jobs] and [Cron]. T must be the job's argument type.
 //
-// With any n, waiting jobs start round-robin by key, so that the backlog of one key does not delay the others. Without
-// LimitBy, they start round-robin by the process that added them.
+// Waiting jobs start round-robin by key, so that the backlog of one key does not delay the others. Pass 0 as n to
+// get this fairness without a limit. Without LimitBy, jobs start round-robin by the process that added them.
 func LimitBy[T any](key func(T) string, n int) Option {
 	return option{"LimitBy", func(d *declaration) {
 		d.job.limits.PerKey, d.job.args = max(n, 0), append(d.job.args, reflect.TypeFor[T]())
@@ -104,11 +110,13 @@ func LimitBy[T any](key func(T) string, n int) Option {
 	}}
 }
 
-// OnFailure applies to [Jobs] that an entity or a singleton adds. When a job has failed for good, the result of message
-// is posted to that process, and the job does not become a [DeadLetter]. See [Reply] for the result of a job that
-// succeeds.
+// OnFailure reports a job's final failure to the entity or singleton that added it. It applies to [Jobs]. When the
+// job will not be retried again, message is called with the job's argument and last error, and its result is posted
+// to that process. The job then does not become a [DeadLetter]. Register M with [banyan.RegisterCast].
 //
-// err is the last error, in which errors.Is recognizes those of banyan.RegisterError and service.Error. If any attempt
+// OnFailure has no effect on a job that was not added by an entity or singleton. To report success, use [Reply].
+//
+// In err, [errors.Is] recognizes the errors declared with [banyan.RegisterError] or service.Error. If any attempt
 // may have taken effect, Classify(err).Maybe is true.
 func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) Option {
 	return option{"OnFailure", func(d *declaration) {
@@ -124,9 +132,13 @@ func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M)
 	}}
 }
 
-// Reply sets the message that a job posts to the entity or singleton that added it. The post commits with the job's
-// completion, so it is sent once however often the job runs, and only if the job returns nil. ctx is that of the job.
-// If no entity or singleton has added the job, Reply does nothing. Its errors are [Permanent].
+// Reply sets the message that a running job posts to the entity or singleton that added it. ctx must be the job's
+// context, and M must be registered with [banyan.RegisterCast].
+//
+// The message is posted only if the job returns nil. It commits with the job's completion, so it is sent once even
+// if the job runs several times. If the job was not added by an entity or singleton, Reply does nothing.
+//
+// Any error from Reply is marked [Permanent]. To report a failed job, use [OnFailure].
 func Reply[M banyan.Note[S], S any](ctx context.Context, m M) error {
 	j := runningJobOf(ctx)
 	item, err := newMessage[S](ctx, reflect.ValueOf(m))

@@ -22,13 +22,17 @@ const maxSharedLimits = 256
 
 var validSharedName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
-// Shared applies to [Jobs] and [Cron], and through workflow.AsJob to steps. It gives a name to a [Limit], a [Rate] or
-// both. All jobs and steps that have a Shared of that name count toward them together, in the whole cluster:
+// Shared defines a named, cluster-wide [Limit], [Rate] or both, which several job types can share. It applies to
+// [Jobs] and [Cron], and to workflow steps through workflow.AsJob. All jobs and steps that use the name count
+// toward the same limits:
 //
 //	var carrier = place.Shared("carrier", place.Rate(600, time.Minute))
 //
-// The name has up to 64 letters, digits, dots, hyphens and underscores. Shared panics on any other name or option. A
-// job type with Shared can have no other limit for the cluster, but may have [Concurrency], and [LimitBy] with 0.
+// The name consists of 1 to 64 ASCII letters, digits, dots, hyphens and underscores. Shared panics if the name is
+// invalid, or unless limits is one Limit, one Rate or one of each, with positive values.
+//
+// A job type with Shared cannot have another cluster-wide limit. It may have [Concurrency], and [LimitBy] with n =
+// 0.
 func Shared(name string, limits ...Option) Option {
 	d := declare(name, limits)
 	if err := d.checkAsShared(len(limits)); err != nil {

@@ -21,7 +21,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Job is a type of work in the outside world, such as sending mail. See [Jobs].
+// Job is a type of durable background work with an argument of type T, such as sending mail. Declare one with
+// [Jobs], and add jobs with [Job.Add] or [Job.Enqueue]. A Job is safe for concurrent use.
 type Job[T any] struct{ *jobType }
 
 type jobType struct {
@@ -37,16 +38,32 @@ var jobTypes sync.Map
 // uncheckedCrons has the names that Cron has declared since a node last started: see warnOfOmittedCrons.
 var uncheckedCrons sync.Map
 
-// Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit: on the node
-// that has the process, or with [Role] or [Zone] on a node that suits. If run returns an error, panics or exceeds its
-// [JobTimeout], it is retried with exponential backoff, and after [MaxAttempts] the job becomes a [DeadLetter]. So does
-// a job that keeps killing its node. Jobs have no order, and run up to their [Concurrency], [Limit] and [Rate].
+// Jobs declares a job type: durable background work with an external effect, such as sending mail. Add a job with
+// [Job.Add] in a handler, or with [Job.Enqueue] anywhere else:
 //
-// A job runs at least once: if a node dies after run has done its work, another node runs it again. Pass [JobID] to the
-// other system, so that it can recognize the repeat. The context is one of the node, so run can call and post.
+//	var mails = place.Jobs("welcome", func(ctx context.Context, to string) error {
+//		return sendWelcome(ctx, place.JobID(ctx), to)
+//	})
 //
-// The name is stored, so it must not change. Declare a job on all nodes before any adds it, and give it to [Start] or
-// service.Main, which refuses two that have the same name. [Job.Enqueue] and limits for the cluster need that.
+//	err := mails.Enqueue(ctx, "ann@example.com")
+//
+// run is called after the job has committed. It runs on the node of the process that added the job, or on a
+// matching node if the type has [Role] or [Zone]. Its context carries that node, so run can make calls and posts.
+// Jobs run in no particular order, within the bounds of [Concurrency], [Limit] and [Rate].
+//
+// A job runs at least once: if a node dies after run has done its work, another node runs the job again. Pass
+// [JobID] to the external system as an idempotency key, so that it can recognize the repeat.
+//
+// If run returns an error, panics or exceeds its [JobTimeout], the job is retried with exponential backoff. After
+// [MaxAttempts] failures, 20 by default, or an error marked [Permanent], it becomes a [DeadLetter]. So does a job
+// that keeps crashing its node.
+//
+// The name is stored with each job, so it must not change. Declare the job type on all nodes before any node adds a
+// job, and pass it to service.Main or [Start], which reject two job types with the same name. Job.Enqueue and
+// cluster-wide limits work only on a node that was started with the job type.
+//
+// Jobs panics if name is empty, run is nil or T cannot be saved; if the function of [LimitBy] or [OnFailure] takes
+// a type other than T; or if [Shared] is combined with another cluster-wide limit.
 func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option) *Job[T] {
 	t := &jobType{d: declare(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {
@@ -74,10 +91,18 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 	return &Job[T]{t}
 }
 
-// Cron declares a job that is added once in the cluster at each time of a schedule, which has the syntax of
-// [RemindCron]. Give the result to [Start] or service.Main. run receives the time at which the job was added, and the
-// options are those of [Jobs]. Times that were missed during an outage count as one, and a new job replaces one that
-// has not started or is waiting for a retry. The node that has started last determines the schedule.
+// Cron declares a job type that runs on a schedule. At each scheduled time, one job is added for the whole cluster.
+// Pass the result to service.Main or [Start]:
+//
+//	var nightly = place.Cron("export", "0 2 * * *", func(ctx context.Context, at time.Time) error {
+//		return export(ctx, at)
+//	})
+//
+// schedule has the syntax of [RemindCron], and Start reports an invalid one. run receives the time at which the job
+// was added. The options and retries are those of [Jobs].
+//
+// After an outage, one job runs for all missed times. A new job replaces one that has not started or is waiting for
+// a retry. If nodes declare different schedules, that of the most recently started node is used.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...Option) Placed {
 	t := Jobs(name, run, opts...).jobType
 	t.cron = schedule
@@ -92,10 +117,13 @@ func (t *jobType) placed() *declaration { return t.d }
 
 func (t *jobType) job() *jobType { return t }
 
-// Add adds a job to the turn of a [Transactional] or [Saved] process. If it fails, so does the turn, even if the
-// handler ignores the error. An argument can have 1 MiB.
+// Add adds a job as part of the current turn of a [Transactional] or [Saved] process. The job commits with the turn
+// and runs afterwards; if the turn does not commit, the job is not added. Call Add from a handler. Anywhere else it
+// returns an error: use [Job.Enqueue] there.
 //
-// Use Add in a handler, and [Job.Enqueue] anywhere else. Add never adds a job that does not commit with the turn.
+// The encoded argument can be up to 1 MiB. The options are [After], [Named] and [Urgent]. Add returns
+// [ErrOutboxFull] if too many posts and jobs are pending. If Add fails, the turn fails too, even if the handler
+// ignores the error.
 func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	if a, _ := hooks.LastSender(self).(*activation); a == nil {
 		return fmt.Errorf("place: add job %q: call it from a handler of a placed process, or use Enqueue", j.d.name)
@@ -103,15 +131,18 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	return j.intercepted(self, arg, opts, true)
 }
 
-// Enqueue adds a job from outside a handler, such as from an HTTP request, and returns when it is durable. In a
-// handler, use [Job.Add]. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add. With
-// the Context of a db.Tx, the job is added once, and only if that transaction commits.
+// Enqueue adds a job from outside a handler, such as from an HTTP request. It returns when the job is durable,
+// without waiting for it to run. ctx must carry a node, as for [banyan.Call]. The options and the size limit are
+// those of [Job.Add].
+//
+// If ctx is the self of a [Transactional] or [Saved] process, Enqueue behaves like Add. If ctx comes from
+// [db.Tx.Context], the job is added once, and only if that transaction commits.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, InTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
 
-// EnqueueOnce is Enqueue outside a turn with an idempotency key, which [Once] or service.Once returns: a repeated
-// request adds one job.
+// EnqueueOnce adds a job with an idempotency key, so that repeated requests with the same key add only one job. key
+// is the result of [Once] or service.Once. Otherwise EnqueueOnce behaves like [Job.Enqueue] outside a turn.
 func (j *Job[T]) EnqueueOnce(ctx context.Context, key banyan.CallOption, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, false, key)
 }
@@ -170,7 +201,11 @@ type addedJob[T any] struct {
 	Arg       T
 }
 
-// Cancel is [Cancel] for a job that Enqueue has added outside a turn. It joins a transaction as Enqueue does.
+// Cancel cancels the job that was added outside a turn with the option [Named] and the given name. It is not an
+// error if there is no such job. A running job is not retried, and is interrupted only if its type is
+// [Interruptible]. If ctx comes from [db.Tx.Context], the cancellation is part of that transaction.
+//
+// To cancel a job that a handler added, use the function [Cancel].
 func (j *Job[T]) Cancel(ctx context.Context, name string) error {
 	if joined, err := j.cancelWithTx(ctx, name); joined {
 		return err
@@ -213,9 +248,12 @@ func runningJobOf(ctx context.Context) *runningJob {
 	return j
 }
 
-// JobID returns the id of the job that ctx belongs to, or "". It is the same in all attempts, and when a restored
-// cluster adds the job again. It derives from the message whose turn has added the job, and from the job's type, name
-// and position in that turn: so add jobs of one type in a fixed order, or give them names.
+// JobID returns the ID of the job that ctx belongs to, or "" outside a job. Use it as an idempotency key for
+// external systems. It is the same in all attempts, and when a cluster restored from a backup adds the job again.
+//
+// The ID is derived from the message whose turn added the job, and from the job's type, name and position in that
+// turn. A handler that adds several jobs of one type must therefore add them in a fixed order, or name them with
+// [Named].
 func JobID(ctx context.Context) string {
 	if j := runningJobOf(ctx); j != nil {
 		return j.id
