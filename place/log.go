@@ -15,7 +15,11 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// KeyLog is a list of entries for each key of a kind. It is an [Option] of [Entities]. See [Log].
+// KeyLog is a durable, ordered list of entries of type T for each entity of a kind. Declare one with [Log], and
+// pass it to [Entities] as an [Option].
+//
+// An entity uses its own log from a handler, with [KeyLog.Append], [KeyLog.Add], [KeyLog.Get], [KeyLog.Replace]
+// and [KeyLog.Delete]. Any other code reads logs with [KeyLog.Page], [KeyLog.Follow] and [KeyLog.Consume].
 type KeyLog[T any] struct{ l *logType }
 
 // logType is a KeyLog without its type.
@@ -27,25 +31,28 @@ type logType struct {
 	kinds []*entityKind // as for an index
 }
 
-// Logged is an entry of a log. Followers and consumers also get one for each edit.
+// Logged is a log entry with its metadata. Followers and consumers also receive a Logged for each edit, which is a
+// call of [KeyLog.Replace] or [KeyLog.Delete].
 type Logged[T any] struct {
+	// Key is the key of the entity that the log belongs to.
 	Key string `json:"key"`
-	// Cursor identifies the entry or the edit within this log of its key. Later ones have greater cursors.
+	// Cursor is the position of the entry or edit in this key's log. Later positions have greater cursors.
 	Cursor string    `json:"cursor"`
-	Time   time.Time `json:"time"` // of the call of Append, or of the edit
+	Time   time.Time `json:"time"` // when the entry was appended, or the edit was made
 	Entry  T         `json:"entry"`
 
-	// One of these is set in an edit, to the Cursor of an earlier entry. With Replaces, Entry is the latest content of
-	// that entry. With Deletes it is zero.
+	// In an edit, either Replaces or Deletes is set to the Cursor of the edited entry. If Replaces is set,
+	// Entry is the latest content of that entry. If Deletes is set, Entry is the zero value.
 	Replaces string `json:"replaces,omitempty"`
 	Deletes  string `json:"deletes,omitempty"`
 
-	// ID identifies the entry or the edit to other systems, as [JobID] does a job. If a restore makes a turn happen
-	// again, its entries have new cursors and the same ids. Its edits have new ids.
+	// ID identifies the entry or edit to external systems, as [JobID] identifies a job. If a turn runs again
+	// after a restore from a backup, its entries keep their IDs but get new cursors, and its edits get new
+	// IDs.
 	ID string `json:"id,omitempty"`
 }
 
-// LogCursor returns Cursor. service.Stream sends it as the id of the event.
+// LogCursor returns e.Cursor. service.Stream sends it as the ID of the server-sent event.
 func (e Logged[T]) LogCursor() string { return e.Cursor }
 
 // LogOption configures a [Log].
@@ -54,14 +61,14 @@ type LogOption struct {
 	gaps bool // it is ReportGaps, and not Keep
 }
 
-// Keep applies to a [Log]. It deletes entries some time after they have reached the age d, but not before all consumers
-// have processed them. Without Keep, entries stay as long as their entity.
+// Keep applies to a [Log]. It sets the retention period: an entry is deleted in the background once it is older
+// than d and all consumers have processed it. By default, entries are kept as long as their entity exists.
 func Keep(d time.Duration) LogOption { return LogOption{keep: d} }
 
-// Order is the direction of [KeyLog.Page].
+// Order is the order in which [KeyLog.Page] returns entries.
 type Order uint8
 
-// The page begins with the oldest or the newest entry.
+// Oldest returns the oldest entries first, and Newest the newest first.
 const (
 	Oldest Order = iota
 	Newest
@@ -73,14 +80,18 @@ const (
 	maxPageRows = 1000
 )
 
-// Log applies to [Entities] that are [Transactional] or [Saved]. It declares a log for each entity of the kind:
+// Log applies to [Entities] that are [Transactional] or [Saved]. It declares a log with entries of type T for each
+// entity of the kind:
 //
 //	var history = place.Log[Entry]("history", place.Keep(90*24*time.Hour))
 //	var accounts = place.Entities("account", NewAccount, place.Transactional(), history)
 //
-// Entries commit with their turn, are not loaded when the entity wakes, and are deleted with it. They are stored as
-// states are, and T changes between releases by the same rules. If T has a Restore method and no Snapshot, that is
-// called whenever an entry is read. In [Drop], the paths of T begin with the name of the log and a colon.
+// An entry commits with the turn that appends it. Entries are not loaded when the entity starts, and are deleted
+// with the entity. A kind can have up to 16 logs, and a log can belong to only one kind.
+//
+// Entries are encoded like saved states, and T may change between releases by the same rules. If T has a Restore
+// method and no Snapshot method, Restore is called each time an entry is read. To [Drop] a field of T, prefix its
+// path with the name of the log and a colon, as in "history:Note".
 func Log[T any](name string, opts ...LogOption) *KeyLog[T] {
 	l := &logType{name: name, entry: reflect.TypeFor[T]()}
 	for _, o := range opts {

@@ -23,22 +23,28 @@ type consumer struct {
 
 func (c *consumer) placed() *declaration { return c.d }
 
-// Consume declares a consumer of the entries of all keys. Give the result to [Start] or service.Main.
+// Consume declares a consumer, which processes the log entries of all keys in the background. Pass the result to
+// [Start] or service.Main.
 //
-// Each node calls run with batches of up to 1,000 entries and edits of the shards that it holds, one batch at a time.
-// Those of a key come in order, at least once: after a crash or a move, the latest may come again. The context is
-// canceled then, or after a minute, but the next holder does not wait: use ID to recognize a repeat, and Cursor for a
-// late write.
+// Each node calls run with batches of up to 1,000 entries and edits from the shards that it holds, one batch at a
+// time. The entries of a key are delivered in order and at least once: after a crash or a move, the most recent
+// ones may be delivered again. The context of run is canceled in that case, and otherwise after a minute. The next
+// holder of the shard does not wait for run to return, so use Logged.ID to detect a duplicate, and Logged.Cursor
+// to detect a late write.
 //
-// If run fails or panics, the batch is halved, down to one entry. That entry then holds up only its key, and is retried
-// with exponential backoff. After 20 attempts it is also listed as a [DeadLetter], until it succeeds. If its error is
-// [Permanent], or it keeps killing nodes, it waits for an operator to retry the letter, or to discard it, which skips
-// the entry. Its own [NotNow] or [RetryAfter] pauses the consumer on its node; one from a call holds up only the
-// key. [Remote.PauseJobs] takes the name with the prefix "consumer/".
+// If run returns an error or panics, the batch is halved repeatedly, down to a single entry. That entry blocks
+// only its own key, and is retried with exponential backoff. After 20 attempts it is also listed as a
+// [DeadLetter], until it succeeds. If the error is [Permanent], or the entry keeps crashing nodes, retries stop
+// until an operator retries the dead letter, or discards it to skip the entry.
 //
-// No entry is deleted before run has had it, not even with its entity, except by [KeyLog.Delete].
+// If run marks its own error with [NotNow] or [RetryAfter], the consumer pauses on that node. If it passes on such
+// an error from a call, only the key is delayed. To pause a consumer on all nodes, call [Remote.PauseJobs] with
+// "consumer/" followed by its name.
 //
-// The name is stored. A consumer with a new name starts from the oldest entry.
+// An entry is kept until run has processed it, even if it expires or its entity is deleted. Only [KeyLog.Delete]
+// removes it earlier.
+//
+// Progress is stored under name. A consumer with a new name starts from the oldest entry.
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
 	return &consumer{declare(name, nil), k.l, func(ctx context.Context, r reader, entries []store.LogEntry) error {
 		batch, err := k.decodeAll(ctx, r, entries)
@@ -89,13 +95,19 @@ func (p *Placer) addConsumers(placed []Placed) error {
 	return nil
 }
 
-// ConsumerStats describes a consumer in the shards that a node holds.
+// ConsumerStats describes the progress of a log consumer in the shards that one node holds. See
+// [Remote.Consumers].
 type ConsumerStats struct {
+	// Kind, Log and Name are the names of the kind, its log and the consumer.
 	Kind, Log, Name string
-	Lag             time.Duration // the age of the oldest entry that it has not had
-	Error           string        // of its last batch, or else of the oldest entry that holds up a key
-	Held            int           // keys that wait behind an entry that has failed
-	Paused          bool
+	// Lag is the age of the oldest entry that the consumer has not processed.
+	Lag time.Duration
+	// Error is the error of the last batch or, if there is none, of the oldest entry that blocks a key.
+	Error string
+	// Held is the number of keys that are blocked by a failed entry.
+	Held int
+	// Paused reports whether the consumer is paused by [Remote.PauseJobs].
+	Paused bool
 }
 
 type batchKey struct{}

@@ -16,14 +16,16 @@ func init() {
 	banyan.RegisterCall[logGapsQuery]("") // it may get fields
 }
 
-// ErrGap ends [KeyLog.Follow] of a log with [ReportGaps] if the log does not continue at the follower's cursor.
+// ErrGap is returned by [KeyLog.Follow] when entries after the follower's cursor are missing from a log that was
+// declared with [ReportGaps].
 var ErrGap = errors.New("the log has a gap")
 
-// ReportGaps applies to a [Log]. With it, [KeyLog.Follow] ends with [ErrGap] if an entry or edit after the follower's
-// cursor has expired, or if the entity has been deleted. To continue, follow again from "" or [Last]. service.Stream
-// sends the error as an event of the type "gap".
+// ReportGaps applies to a [Log]. It makes [KeyLog.Follow] stop with [ErrGap] if an entry or edit after the
+// follower's cursor has expired, or if the entity has been deleted. To recover, call Follow again with "" or
+// [Last]. service.Stream sends the error as an event of type "gap".
 //
-// The log keeps the cursor and the time of the last expired entry of each key, and of the entries deleted after it.
+// To detect gaps, the log stores the cursor and time of each key's last expired entry, and of any later entries
+// that were deleted.
 func ReportGaps() LogOption { return LogOption{gaps: true} }
 
 // afterGap is a cursor that Follow takes for "". An empty id would make a browser fall back on the cursor in its URL.

@@ -19,11 +19,15 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Page returns up to limit entries of the log of a key: at most 1,000, and fewer if they exceed 1 MiB. It starts no
-// process, and sees every turn that was acknowledged before it began. cursor is "" for the first page, and then the
-// next of the one before, or the Cursor of an entry. next is "" if there are no more.
+// Page returns up to limit entries from the log of the entity with the given key. The limit must be between 1 and
+// 1,000. A page has fewer entries if they would exceed 1 MiB. Page does not start the entity, and sees every turn
+// that was acknowledged before the call.
 //
-// A cursor of another log or key, or of a database that is ahead of this one, is an [ErrInvalidPage].
+// Pass "" as cursor for the first page. To continue, pass the returned next, or the Cursor of any entry. next is
+// "" on the last page.
+//
+// Page returns [ErrInvalidPage] if the limit is out of range, or if the cursor belongs to another log or key, or
+// comes from a database that is ahead of this one, as after a restore from a backup.
 func (k *KeyLog[T]) Page(ctx context.Context, key, cursor string, limit int, order Order) (page []Logged[T], next string, err error) {
 	r, q, err := k.l.query(ctx, key, cursor)
 	var found store.LogPage
@@ -150,20 +154,23 @@ func (l *logType) decodeWithoutHistory(d *declaration, data []byte, v reflect.Va
 
 const lastPrefix = "last:"
 
-// Last returns a cursor with which [KeyLog.Follow] begins with the n latest entries, at most 1,000. With 0 it yields
-// only new ones.
+// Last returns a cursor that makes [KeyLog.Follow] start with the n most recent entries. n must be between 0 and
+// 1,000. With Last(0), Follow yields only new entries.
 func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 
-// Follow yields the entries of a key that come after a cursor, and then each new entry and each edit: once, in order,
-// and through moves, failures and splits. The cursor is that of a [Logged], the result of [Last], or "" for all
-// entries. An edit may be about an entry that the follower has never had.
+// Follow returns an iterator over the log of the entity with the given key. It yields the entries after cursor,
+// and then waits for new entries and edits. Each is yielded once and in order, even across moves, node failures
+// and shard splits. An edit may refer to an entry that the follower has not seen. The cursor is the Cursor of a
+// [Logged], the result of [Last], or "" to start from the oldest entry.
 //
-// It starts no process, and the followers of a key on a node share one copy of each new entry. A slow reader holds one
-// page in memory; entries that are deleted more than five seconds before it gets to them are skipped. So are
-// entries that have expired, unless the log has [ReportGaps].
+// Follow does not start the entity. All followers of a key on a node share one copy of each new entry, and a slow
+// follower holds one page in memory. A follower skips entries that were deleted more than five seconds before it
+// reaches them. It also skips expired entries, unless the log has [ReportGaps].
 //
-// The sequence ends only with an error, as that of [Kind.Watch] does, or with that of [KeyLog.Page] for an invalid
-// cursor. To serve it to a browser:
+// The iteration continues until the caller stops it or an error is yielded. The errors are those of [Kind.Watch],
+// [ErrInvalidPage] for an invalid cursor, and [ErrGap].
+//
+// To stream a log to a browser:
 //
 //	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), place.Last(20))
 //	service.Stream(w, r, history.Follow(r.Context(), key, cursor))

@@ -45,7 +45,8 @@ func (m logQuery) Call(s *remoteServer, self *banyan.Self) (store.LogPage, error
 	})
 }
 
-// Log is [KeyLog.Page] for a log that the node has declared. The entries are as they are stored, in JSON.
+// Log returns a page of an entity's log, with the stored entries converted to JSON. The node must have declared
+// the kind and the log. The other arguments and the results are those of [KeyLog.Page].
 func (r Remote) Log(ctx context.Context, kind, log, key, cursor string, limit int, order Order) (page []Logged[json.RawMessage], next string, err error) {
 	q := store.LogQuery{Log: log, Key: key, From: store.Seq(cursor), Backward: order == Newest, Limit: limit, Verify: true}
 	found, err := banyan.Call(ctx, r.at, logQuery{kind, q, true})
@@ -80,7 +81,7 @@ func (l *localKind) logNames() (names []string) {
 	return names
 }
 
-// Consumers returns the consumers of logs on that node, by kind, log and name.
+// Consumers returns the statistics of the log consumers on the node, sorted by kind, log and name.
 func (r Remote) Consumers(ctx context.Context) ([]ConsumerStats, error) {
 	list, err := banyan.Call(ctx, r.at, consumersQuery{})
 	return list, notStarted(err)

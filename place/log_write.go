@@ -16,17 +16,21 @@ import (
 
 func init() { banyan.RegisterError("place.no_entry", ErrNoEntry) }
 
-// Append adds an entry of up to 256 KiB to the log of the calling entity, and stores the entity if it is new. If it
-// fails, so does the turn, even if the handler ignores the error.
+// Append adds an entry to the log of the calling entity. It must be called from a handler. The entry commits with
+// the turn, which also stores the entity if it is new. An encoded entry can be up to 256 KiB.
+//
+// If Append returns an error, the turn fails, even if the handler ignores the error.
 //
 // Use [KeyLog.Add] only if you need the cursor of the entry, for example to edit it later.
 func (k *KeyLog[T]) Append(self *banyan.Self, entry T) error {
 	return k.l.write(self, "append to", func(w *turnWork) error { return w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()) })
 }
 
-// Add is [KeyLog.Append] that returns the cursor of the entry. Use Append unless you need that. A turn that runs again
-// gets another one. The consumers of the entity's shard wait from the call until the turn has committed, so call it
-// after any slow work.
+// Add is like [KeyLog.Append], but also returns the cursor of the new entry. If the turn runs again, it gets a
+// different cursor.
+//
+// Prefer Append unless you need the cursor. Add blocks the consumers of the entity's shard until the turn has
+// committed, so call it after any slow work.
 func (k *KeyLog[T]) Add(self *banyan.Self, entry T) (cursor string, err error) {
 	err = k.l.write(self, "append to", func(w *turnWork) error {
 		if err := w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()); err != nil {
@@ -39,8 +43,9 @@ func (k *KeyLog[T]) Add(self *banyan.Self, entry T) (cursor string, err error) {
 	return cursor, err
 }
 
-// Get returns an entry of the log of the calling entity, as the turn has left it so far. It returns [ErrNoEntry] if the
-// entry has been deleted or has expired, and [ErrInvalidPage] if the cursor is not one of this log.
+// Get returns the entry at cursor in the log of the calling entity, including any changes made by the current
+// turn. It must be called from a handler. It returns [ErrNoEntry] if the entry has been deleted or has expired,
+// and [ErrInvalidPage] if the cursor does not identify an entry of this log.
 func (k *KeyLog[T]) Get(self *banyan.Self, cursor string) (entry T, err error) {
 	a, _ := hooks.Sender(self).(*activation)
 	var stored store.LogEntry
@@ -60,10 +65,12 @@ func (k *KeyLog[T]) Get(self *banyan.Self, cursor string) (entry T, err error) {
 	return entry, nil
 }
 
-// Replace gives an entry of the log of the calling entity new content. The entry keeps its cursor, its time and its
-// place, and the old content is gone when the turn commits. Followers and consumers then get a [Logged] with Replaces.
+// Replace replaces the content of the entry at cursor in the log of the calling entity. The entry keeps its
+// cursor, time and position. When the turn commits, the old content is discarded, and followers and consumers
+// receive a [Logged] with Replaces set.
 //
-// It returns the errors of [KeyLog.Get] for a cursor without an entry. Any other error fails the turn.
+// Like [KeyLog.Get], Replace returns [ErrNoEntry] or [ErrInvalidPage] if there is no entry at cursor. Any other
+// error also fails the turn.
 func (k *KeyLog[T]) Replace(self *banyan.Self, cursor string, entry T) error {
 	return k.l.write(self, "replace in", func(w *turnWork) error {
 		stored, err := w.findEntry(k.l, cursor)
@@ -77,9 +84,11 @@ func (k *KeyLog[T]) Replace(self *banyan.Self, cursor string, entry T) error {
 	})
 }
 
-// Delete removes an entry from the log of the calling entity when the turn commits, even if a consumer has not had it.
-// Followers and consumers then get a [Logged] with Deletes. It is no error if the entry is gone already. The other
-// errors are those of [KeyLog.Replace].
+// Delete removes the entry at cursor from the log of the calling entity, even if a consumer has not processed it
+// yet. When the turn commits, followers and consumers receive a [Logged] with Deletes set.
+//
+// Delete returns nil if the entry has already been deleted or has expired. Its other errors are those of
+// [KeyLog.Replace].
 func (k *KeyLog[T]) Delete(self *banyan.Self, cursor string) error {
 	return k.l.write(self, "delete from", func(w *turnWork) error {
 		stored, err := w.findEntry(k.l, cursor)

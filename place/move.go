@@ -34,7 +34,8 @@ func (w *wish) waits() bool {
 	return false
 }
 
-// Move is [Remote.Move] on this node.
+// Move moves a singleton, or children of a tree, to the node named to, and waits until they have started there.
+// See [Remote.Move].
 //
 // Deprecated: Use At(node.Name()).Move, which is recorded in the audit trail.
 func (p *Placer) Move(ctx context.Context, name string, to banyan.Atom) error {

@@ -32,8 +32,8 @@ type stamperFinder struct{}
 
 func (stamperFinder) StamperOf(via turn.StampedVia) turn.Stamper { return via.(stamped).stamper() }
 
-// KeepReceipts applies to [Entities], [Singleton] and [Child]. It sets how long the replies to calls with [Once] are
-// kept. The default is 24 hours.
+// KeepReceipts applies to [Entities], [Singleton] and [Child]. It sets how long the reply to a call with [Once] is
+// stored, and so how long a duplicate of that call is detected. The default is 24 hours.
 func KeepReceipts(d time.Duration) Option {
 	return option{"KeepReceipts", func(decl *declaration) { decl.retention = d }}
 }

@@ -15,18 +15,25 @@ import (
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
-// Once gives a call an idempotency key of up to 255 bytes. A later call to the same entity or singleton with the same
-// key, from any node, gets the stored reply and does not run the handler. One that arrives meanwhile waits for it. With
-// another message it fails with [ErrKeyReused]. An empty id means no key.
+// Once returns a call option that sets an idempotency key, which makes the call safe to repeat:
 //
-// Messages are compared by the fields that both builds have, so a message can gain, lose and rename fields.
+//	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"}, place.Once(requestID))
 //
-// An error of the handler is stored, too, unless it is temporary: a timeout, an I/O error, another process or the
-// database being unavailable, or one that [Temporary] has marked. The reply is kept for 24 hours, or as [KeepReceipts]
-// says, even if the entity is deleted. For the retries of a job, step, post or reminder it is kept for at least seven
-// days after its last use. A later retry fails with banyan.ErrReplyLost, and does not run the handler.
+// A later call to the same entity or singleton with the same key, from any node, returns the stored reply without
+// running the handler. A duplicate that arrives while the first call is being handled waits for its reply. The
+// destination must be [Transactional] or [Saved], and must be stored in the database.
 //
-// The destination must be [Transactional] or [Saved], with the database as its store.
+// The key can be up to 255 bytes; a longer one fails with [ErrInvalidKey]. An empty id sets no key. A call that
+// reuses a key with a different message fails with [ErrKeyReused]. Messages are compared by the fields that both
+// builds have, so a deploy may add, remove and rename fields.
+//
+// An error from the handler is stored like a reply, unless it is temporary. Temporary errors are timeouts, I/O
+// errors, the unavailability of another process or of the database, and errors marked with [Temporary].
+//
+// The reply is stored for 24 hours, or for the time set by [KeepReceipts], even if the entity is deleted. If the
+// call is made by a job, workflow step, post or reminder, the reply remains available to its retries for at least
+// seven days after its last use. A retry after that fails with [banyan.ErrReplyLost], and does not run the
+// handler.
 func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
 
 type sentKey struct{}

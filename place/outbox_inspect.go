@@ -23,30 +23,31 @@ func init() { // they may get fields
 	banyan.RegisterCall[workQuery]("")
 }
 
-// OutboxStats describes the posts, jobs and reminders of a node.
+// OutboxStats holds one node's statistics of posts, jobs and reminders. See [Placer.Outbox].
 type OutboxStats struct {
-	// Posts and Jobs are due or waiting in the shards that the node holds, and have not finished. That includes those
-	// on disk. Up to 1,000 reminders that wait count as posts.
+	// Posts and Jobs count the unfinished posts and jobs that are due or waiting in the shards that the node
+	// holds, whether in memory or on disk. Posts also includes up to 1,000 waiting reminders.
 	Posts, Jobs int
-	// Oldest is for how long the node has been trying the oldest of these posts.
+	// Oldest is how long the node has been trying to deliver the oldest of these posts.
 	Oldest time.Duration
-	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either or at a reminder
-	// that failed.
+	// Delivered counts delivered posts, Ran counts successful jobs, and Failures counts failed attempts at
+	// posts, jobs and reminders. All three are totals since the node started.
 	Delivered, Ran, Failures uint64
-	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of. In a
-	// service of up to five nodes these are all. Counting stops at 1,000.
+	// DeadLetters is the number of dead letters, up to 1,000, in the shards that the node holds or has a
+	// replica of. In a service of up to five nodes, that is every shard. The number may be a few seconds old.
 	DeadLetters int
 	// Failing is the number of posts, jobs, reminders and undos that have failed at least eight times and are still
 	// being retried. Counting stops at 1,000.
 	Failing int
-	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused, since the last pause or resume.
+	// OldestJob is the largest JobStats.Oldest among the job types that are not paused. It is capped at the
+	// time since the last pause or resume.
 	OldestJob time.Duration
-	// Paused is [AllWork] while that is paused, or else the name of a pause of reminders that a restore of keys has
-	// set.
+	// Paused is [AllWork] if all work is paused. Otherwise it is the name of the pause that a restore of
+	// entities has put on their reminders, or "" if there is none.
 	Paused string
 }
 
-// Outbox returns the statistics of this node.
+// Outbox returns this node's statistics of posts, jobs and reminders.
 func (p *Placer) Outbox() OutboxStats {
 	o := p.office
 	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
@@ -93,7 +94,7 @@ func (o *office) allCouriers() []*courier {
 	return slices.AppendSeq(make([]*courier, 0, len(o.couriers)), maps.Values(o.couriers))
 }
 
-// Outbox is [Placer.Outbox] of that node.
+// Outbox returns the node's statistics of posts, jobs and reminders.
 func (r Remote) Outbox(ctx context.Context) (OutboxStats, error) {
 	stats, err := banyan.Call(ctx, r.at, outboxQuery{})
 	return stats, notStarted(err)
@@ -105,22 +106,28 @@ func (outboxQuery) Call(s *remoteServer, _ *banyan.Self) (OutboxStats, error) {
 	return s.p.Outbox(), nil
 }
 
-// JobStats describes the jobs of one type in the shards that a node holds. The sum over all nodes is the cluster's.
+// JobStats holds the statistics of one job type in the shards that one node holds. Add up the counts of all nodes
+// to get those of the cluster. See [Remote.Jobs].
 type JobStats struct {
+	// Name is the name of the job type.
 	Name string
-	// Waiting jobs are due, or wait without having failed: for a client, an outbox or another build, or after NotNow.
-	// The latter are counted like Retrying. Jobs that are delayed or poll are not counted.
+	// Waiting counts the jobs that are due, and those that are blocked without having failed: on a client, a
+	// full outbox or another build, or after [NotNow]. The count of blocked jobs has the same limits as
+	// Retrying. Delayed jobs, and jobs that poll with [RetryAfter], are not counted. Running counts the jobs
+	// that are running.
 	Waiting, Running int
-	// Oldest is the longest time for which a job that is due has been in the node's memory.
+	// Oldest is the longest time that any due job has been queued in the node's memory.
 	Oldest time.Duration
+	// Paused reports whether the job type is paused by [Remote.PauseJobs].
 	Paused bool
-	// Retrying jobs have failed, and their next attempt is not due yet. After a shard has moved or its node has
-	// restarted, its jobs count from their next failure. A canceled job counts until it would have been due. Counting
-	// stops at 100,000 per shard and priority. An older build reports 0.
+	// Retrying counts the jobs that have failed and whose next attempt is not due yet, up to 100,000 per shard
+	// and priority. After a shard moves or its node restarts, a job is not counted until it fails again. A
+	// canceled job is counted until it would have been due. A node with an older build reports 0.
 	Retrying int
 }
 
-// Jobs returns the job types that the node was started with, has had jobs of, or that are paused, by name.
+// Jobs returns the node's statistics for each job type, sorted by name. It includes the types that the node was
+// started with, those of any job that it has held, and those that are paused.
 func (r Remote) Jobs(ctx context.Context) ([]JobStats, error) {
 	list, err := banyan.Call(ctx, r.at, jobsQuery{})
 	return list, notStarted(err)
@@ -181,38 +188,41 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 	return list
 }
 
-// WorkState is the state of a post or a job that has not finished.
+// WorkState is the state of an unfinished post or job.
 type WorkState string
 
-// The states of work.
+// The states of an unfinished post or job.
 const (
-	WorkRunning WorkState = "running" // only jobs
-	WorkWaiting WorkState = "waiting" // it is due, or waits without having failed
-	WorkDelayed WorkState = "delayed" // by After, or a job until its retry
+	WorkRunning WorkState = "running" // being executed; only for jobs
+	WorkWaiting WorkState = "waiting" // due, or blocked without having failed
+	WorkDelayed WorkState = "delayed" // delayed by After, or a job that waits for its retry
 )
 
-// Work is a post or a job that has not finished, for tools. The fields that it shares with [DeadLetter] mean the same.
+// Work describes an unfinished post or job. See [Remote.Work].
 type Work struct {
+	// ID identifies the post or job. From is its sender, To the receiver of a post, Name the name of the
+	// message or job type, and JSON the message or argument. From, To, Name and JSON have the same form as in
+	// [DeadLetter].
 	ID, From, To, Name, JSON string
 
 	State WorkState
-	Node  banyan.Atom // that runs it
-	Time  time.Time   // when it started, or when it will be due; zero if it is waiting
-	Named string
+	Node  banyan.Atom // the node that is running the job
+	Time  time.Time   // the start time if running, the due time if delayed, and zero if waiting
+	Named string      // the name set by the option Named, if any
 
-	Attempts int // that have failed
-	Error    string
+	Attempts int    // the number of failed attempts
+	Error    string // the error of the last attempt
 }
 
-// WorkFilter selects work or dead letters. A field that is empty matches all.
+// WorkFilter selects unfinished work or dead letters. An empty field matches everything.
 type WorkFilter struct {
-	Name  string    // of the job or the message
+	Name  string    // the name of the job type or message
 	From  string    // a sender, such as "wallet:ann", or a kind
-	Error string    // a part of the last error
-	State WorkState // it does not apply to dead letters
+	Error string    // a substring of the last error
+	State WorkState // ignored for dead letters
 }
 
-// Matches reports whether f selects a dead letter.
+// Matches reports whether the dead letter l matches f.
 func (f WorkFilter) Matches(l DeadLetter) bool { return f.matches(l.Name, l.From, l.Error) }
 
 func (f WorkFilter) matches(name, from, cause string) bool {
@@ -227,9 +237,11 @@ const (
 	maxWorkScan = 50_000
 )
 
-// Work lists up to limit, but at most 1,000, of the posts and jobs in the shards that the node holds: first the running
-// ones. It also lists reminders that wait, or are due during a pause, like posts of an entity to itself. It searches
-// 50,000 stored items. complete says that it has found all that match.
+// Work returns up to limit unfinished posts and jobs that match f, from the shards that the node holds. Running
+// jobs come first. A limit that is not between 1 and 1,000 means 1,000. Reminders that are waiting, or that are
+// due during a pause, are listed as posts from an entity to itself.
+//
+// Work scans about 50,000 stored items at most. complete reports whether the list has every match.
 func (r Remote) Work(ctx context.Context, f WorkFilter, limit int) (list []Work, complete bool, err error) {
 	found, err := banyan.Call(ctx, r.at, workQuery{f, limit})
 	return found.List, found.Complete, notStarted(err)

@@ -23,19 +23,21 @@ func init() { // they may get fields
 	banyan.RegisterCast[pausesChanged]("")
 }
 
-// AllWork is the name for [Remote.PauseJobs] that pauses all jobs, posts, reminders and consumers. Calls and casts are
-// still handled. It is independent of the pauses of job types, which outlast its end.
+// AllWork is the name to pass to [Remote.PauseJobs] to pause all jobs, posts, reminders and consumers. Calls and
+// casts are still handled. Resuming AllWork does not resume job types that were paused by name.
 const AllWork = "*"
 
-// PauseJobs stops all nodes from starting jobs of a type, or [AllWork], also after a restart. Running work finishes,
-// and work can still be added. The type of a consumer is "consumer/" and its name. A node that misses the
-// announcement follows within five seconds.
+// PauseJobs stops all nodes from starting jobs of the named type, until [Remote.ResumeJobs] is called. The name
+// may also be [AllWork], or "consumer/" followed by the name of a log consumer. An unknown name is an error.
+//
+// Running work finishes, and new work can still be added. The pause is stored, so it survives restarts. A node
+// that misses the notification applies the pause within five seconds.
 func (r Remote) PauseJobs(ctx context.Context, name string) error {
 	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
 	return notStarted(err)
 }
 
-// ResumeJobs is the reverse of [Remote.PauseJobs].
+// ResumeJobs resumes, on all nodes, the work that [Remote.PauseJobs] paused under the same name.
 func (r Remote) ResumeJobs(ctx context.Context, name string) error {
 	_, err := banyan.Call(ctx, r.at, pauseJobs{name, false})
 	return notStarted(err)

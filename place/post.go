@@ -21,21 +21,26 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Post sends a message to an entity or a singleton, where it takes effect exactly once, through any crash, move or
-// restart. Posts from one sender to one receiver are handled in order.
+// Post sends a durable message to an entity or a singleton. The message takes effect exactly once, despite
+// crashes, moves and restarts. Posts from one sender to one receiver are handled in order. Post does not wait for
+// the receiver.
 //
-// In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post then commits with the turn. If Post
-// fails, so does the turn, even if the handler ignores the error. Anywhere else, and with self.Context(), the post is
-// not part of a turn, and Post returns when it is durable.
+// The context determines when the post commits:
 //
-// With [db.Tx.Context], the post takes effect once, and only if that transaction commits.
+//   - In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post commits with the turn. If
+//     Post returns an error, the turn fails, even if the handler ignores the error.
+//   - With [db.Tx.Context], the post takes effect only if that transaction commits.
+//   - With any other context, including self.Context(), the post is not part of a turn. Post returns when the
+//     message is durable.
 //
-// The receiver handles the message by its Cast method, which must be registered with banyan.RegisterCast. If that
-// returns an error or panics, its turn is rolled back and the post is retried with exponential backoff. Later posts of
-// the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
+// The receiver runs the message's Cast method, and the message type must be registered with [banyan.RegisterCast].
+// If Cast returns an error or panics, the receiver's turn is rolled back and the post is retried with exponential
+// backoff, while later posts from the same sender wait. After [MaxAttempts] failures, the post becomes a
+// [DeadLetter].
 //
-// Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too
-// many earlier posts and jobs have not been delivered.
+// The receiver, and a sender that posts in a turn, must be Transactional or Saved, and must be stored in the
+// database. An encoded message can be up to 1 MiB. Post returns [ErrOutboxFull] if too many earlier posts and jobs
+// are still undelivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	if carry.Users.Load() == 0 {
 		return post(ctx, to, m, opts)
@@ -43,8 +48,8 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	return intercept(ctx, "post", fmt.Sprint(to), m, func(ctx context.Context) error { return post(ctx, to, m, opts) })
 }
 
-// InTurn reports whether ctx is the self of a handler of a saved process, or derives from it. A [Post] with such a
-// context commits with the turn.
+// InTurn reports whether ctx is the self of a handler of a saved process, or is derived from it. A [Post] with
+// such a context commits with the turn.
 //
 // Deprecated: Only package workflow needs it. Call [Post] or [Job.Enqueue], which join the turn if there is one.
 func InTurn(ctx context.Context) bool {
@@ -118,8 +123,8 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	return nil
 }
 
-// PostTx is [Post] as part of a transaction of the node's database: the message is sent if, and only if, tx commits.
-// The context of tx must be one of the node.
+// PostTx is like [Post], but adds the message to a transaction of the node's database. The message is sent if and
+// only if tx commits. The context of tx must carry the node, as one from [banyan.Node.Context] does.
 func PostTx[S any, M banyan.Note[S]](tx *db.Tx, to banyan.Dest[S], m M, opts ...PostOption) error {
 	if carry.Users.Load() == 0 {
 		return postTx(tx.Context(), tx, to, m, opts)
@@ -144,7 +149,8 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 	return nil
 }
 
-// PostOption configures one post or one job. [Post], [PostTx], [Job.Add], [Job.Enqueue] and [Job.EnqueueOnce] take it.
+// PostOption configures a single post or job. Pass it to [Post], [PostTx], [Job.Add], [Job.Enqueue] or
+// [Job.EnqueueOnce].
 type PostOption struct {
 	delay         time.Duration
 	name          string
@@ -154,16 +160,17 @@ type PostOption struct {
 	firstDue      int64  // of a job that was due before it was added, or 0
 }
 
-// After applies to a post or a job. It delays it by d from when it is added. A delayed post is ordered among the posts
-// of its sender by the time at which it is due.
+// After applies to a post or a job. It delays the post or job until d after it is added. A delayed post is ordered
+// among its sender's other posts by the time at which it is due.
 func After(d time.Duration) PostOption { return PostOption{delay: d} }
 
-// Named applies to a job, or to a post that is sent in a turn. It gives it a name of up to 200 bytes, by which [Cancel]
-// or [Job.Cancel] finds it. An earlier job or post of the same process with that name is canceled.
+// Named applies to a job, or to a post that is sent in a turn. It sets a name of 1 to 200 bytes, which can later
+// be passed to [Cancel] or [Job.Cancel]. An earlier job or post that the same process added with this name is
+// canceled.
 func Named(name string) PostOption { return PostOption{name: name, named: true} }
 
-// Urgent applies to a job; a post with it fails. It lets the job start before all waiting jobs of its type that are not
-// urgent.
+// Urgent applies to a job. It lets the job start before all waiting jobs of the same type that are not urgent.
+// [Post] returns an error if it is given this option.
 func Urgent() PostOption { return PostOption{urgent: true} }
 
 // UrgentPost lets a post overtake those of its sender that do not have this option.
@@ -357,9 +364,11 @@ func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
 	return p.store.Post(tx, shard, p.office.nextTime(), item)
 }
 
-// Cancel cancels what the calling process has scheduled under a name: a job or a post with [Named], and a reminder.
-// That commits with the turn. It is no error if there is none. A job that is running, or a post that is being
-// delivered, is not retried. It is not interrupted either, unless the job is [Interruptible].
+// Cancel cancels the job, post or reminder that the calling process has scheduled under name. Jobs and posts get
+// their names from [Named]. The cancellation commits with the turn. Cancel returns nil if nothing has that name.
+//
+// A job that is already running, or a post that is being delivered, is not retried after Cancel. The current
+// attempt continues, unless the job is [Interruptible].
 func Cancel(self *banyan.Self, name string) error {
 	a, err := writingTurn(self)
 	if err == nil && !a.d.saving.gated() {

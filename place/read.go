@@ -19,11 +19,14 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Peek returns the committed state of an entity. It starts no process and writes nothing, and it sees every turn that
-// was acknowledged before it began. found is false if nothing is stored for the key.
+// Peek returns the committed state of the entity with the given key. found is false if no state is stored. Peek
+// does not start the entity or write anything, and sees every turn that was acknowledged before the call.
 //
-// The constructor is not called: fields that are not stored are zero. The caller owns the result. Peek, like Keys,
-// Count, Watch and indexes, needs a kind that is saved in the database and whose state is a pointer.
+// The constructor is not called, so fields that are not stored have their zero values. The caller owns the
+// returned state.
+//
+// Like Keys, Count, Watch and indexes, Peek requires a kind that is stored in the database and whose state is a
+// pointer. Otherwise it returns an error that matches [errors.ErrUnsupported].
 func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, err error) {
 	r, err := k.reader(ctx)
 	if err == nil {
@@ -44,9 +47,11 @@ func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, er
 	return state, stored.Exists, nil
 }
 
-// Keys yields the stored keys that begin with prefix, in order. It starts no process, and reads a page at a time: a key
-// that exists throughout is seen once, and one that is created or deleted meanwhile may or may not be. An error ends
-// the sequence.
+// Keys returns an iterator over the keys of the stored entities that begin with prefix, in ascending order. It
+// does not start any entity. The iteration stops after yielding an error.
+//
+// Keys reads one page at a time, and not a snapshot. A key that exists during the whole iteration is yielded once.
+// A key that is created or deleted during it may or may not be yielded.
 func (k *Kind[S]) Keys(ctx context.Context, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		r, err := k.reader(ctx)
@@ -67,7 +72,8 @@ func keysQuery(prefix, after string) store.Query {
 	return q
 }
 
-// Count returns the number of stored entities. It reads all their rows, so its time grows with their number.
+// Count returns the number of stored entities. It scans all of their rows, so it takes time proportional to the
+// result.
 func (k *Kind[S]) Count(ctx context.Context) (n int, err error) {
 	r, err := k.reader(ctx)
 	if err == nil {

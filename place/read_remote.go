@@ -106,7 +106,8 @@ func (m holderQuery) Call(s *remoteServer, self *banyan.Self) (banyan.Atom, erro
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (banyan.Atom, error) { return l.holder(ctx, m.Key) })
 }
 
-// Keys is [Kind.Keys] for a kind that the node has declared. It begins behind the key after, unless that is "".
+// Keys returns an iterator over the keys of a kind's stored entities that begin with prefix, in ascending order,
+// as [Kind.Keys] does. If after is not "", only greater keys are yielded. The node must have declared the kind.
 func (r Remote) Keys(ctx context.Context, kind, prefix, after string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		err := listAll(ctx, remoteKind{r, kind}, keysQuery(prefix, after), func(p store.Position) bool { return yield(p.Name, nil) })

@@ -11,8 +11,11 @@ import (
 	"github.com/banyan-go/banyan/db"
 )
 
-// Ready says why this node can run no placed processes at the moment, nil if it can. It is for a probe of readiness: a
-// new node is ready when it could take over, and one that drains is not. Do not restart a node because of it.
+// Ready returns nil if this node can run placed processes, and otherwise an error that explains why it cannot. A
+// new node becomes ready when it is able to take over processes. A node is not ready while it drains, or while it
+// cannot reach a quorum of the database.
+//
+// Use Ready for a readiness probe, but not for a liveness probe: an error is not a reason to restart the node.
 func (p *Placer) Ready() error {
 	held := 0
 	for _, s := range p.slots {

@@ -18,17 +18,18 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Reminder is a scheduled message as it is saved with the state of its entity.
+// Reminder is the stored form of a message scheduled by [Remind]. It is saved with the [State] of its entity. Only
+// implementations of [Store] need this type, and they must keep its fields unchanged.
 type Reminder struct {
-	Name    string // followed by its schedule if it repeats, and by its carried values
-	At      int64  // microseconds of Unix time
-	Message string
-	Data    []byte
+	Name    string // the name, followed by the schedule, if any, and the propagated context values
+	At      int64  // the due time, in microseconds since the Unix epoch
+	Message string // the registered name of the message type
+	Data    []byte // the encoded message
 }
 
 func init() { banyan.RegisterType[Reminder]("#{}") }
 
-// ErrNoReminders is returned when a process that cannot store reminders sets one.
+// ErrNoReminders is returned when a reminder is set by a process other than a [Transactional] or [Saved] entity.
 var ErrNoReminders = errors.New("only an entity that is Transactional or Saved can be reminded")
 
 const (
@@ -46,20 +47,29 @@ const (
 	idLength = 12
 )
 
-// Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
-// between. The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so
-// it takes effect once. An entity's reminders fire in the order of their times; a time in the past is due at once. If
-// the handler fails, the reminder is retried like a post, and others go ahead. See [MaxAttempts].
+// Remind schedules a durable message to the calling entity, to be delivered at the time when. The message is
+// delivered even if the entity has stopped or all nodes have restarted by then. Its type must be registered with
+// [RegisterReminder].
 //
-// A reminder replaces any other of the same name, and a nil message cancels it. A constructor runs at every wake-up,
-// so there Remind does not postpone a stored reminder. The message's type must be registered by [RegisterReminder].
+// A reminder replaces an earlier one with the same name, and a nil message cancels it. A constructor runs each
+// time the entity starts, so a call of Remind in a constructor does not postpone a stored reminder.
+//
+// The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so it
+// takes effect once. An entity's reminders fire in order of time, and a time in the past is due immediately. If
+// the handler fails, the reminder is retried like a post, but does not block other reminders. See [MaxAttempts].
+//
+// An entity can have up to 1,000 reminders. Remind returns [ErrNoReminders] unless the caller is a [Transactional]
+// or [Saved] entity.
 func Remind(self *banyan.Self, name string, when time.Time, message any) error {
 	return remind(self, name, "", when, message)
 }
 
-// RemindEvery is [Remind] for a message that repeats at a fixed interval, first after one interval. Occurrences that
-// were missed during an outage are handled as one. In a constructor it keeps a stored reminder with the same interval.
-// Cancel it with Remind and a nil message.
+// RemindEvery is like [Remind], but repeats the message at a fixed interval of at least one millisecond. The first
+// message is due after one interval. Occurrences that were missed during an outage are delivered as a single
+// message.
+//
+// In a constructor, RemindEvery keeps a stored reminder that has the same interval. To cancel the reminder, call
+// [Cancel], or Remind with a nil message.
 func RemindEvery(self *banyan.Self, name string, interval time.Duration, message any) error {
 	if interval < minInterval {
 		return noteRemind(self, name, reflect.TypeOf(message),
@@ -68,15 +78,23 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 	return remind(self, name, recurrence.Every(interval), clockOf(self).Now().Add(interval), message)
 }
 
-// RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
-// "@daily" or "@every 10s". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 *
-// * *".
+// RemindCron is like [RemindEvery], but repeats the message on a cron schedule. The schedule has five fields or is
+// a descriptor. Times are in UTC, unless the schedule begins with a time zone:
 //
-// A constructor that sets another schedule replaces the stored one, and sleeping entities are woken to do the same.
+//	0 9 * * MON-FRI
+//	CRON_TZ=Europe/Berlin 0 9 * * *
+//	@daily
+//	@every 10s
 //
-// If both day fields are restricted, a day that matches either is due. "L" is the last day of the month, "15W" the
-// weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a skipped time
-// is due as much later as the clock has jumped. A repeated time is due once, unless the schedule is for every hour.
+// If both the day of the month and the day of the week are restricted, a day that matches either is due. "L" means
+// the last day of the month, "15W" the weekday nearest to the 15th, "FRI#3" the third Friday, and "FRI#L" the last
+// Friday.
+//
+// When clocks move forward, a skipped time is postponed by the length of the jump. When they move back, a repeated
+// time is due only once, unless the schedule matches every hour.
+//
+// If a constructor sets a different schedule, that replaces the stored one. Stopped entities are then started, so
+// that their constructors update them too.
 func RemindCron(self *banyan.Self, name, schedule string, message any) error {
 	first, err := firstOfCron(schedule, clockOf(self).Now())
 	if err != nil {

@@ -32,8 +32,14 @@ var reminderTypes struct {
 	list []*reminderType // append only
 }
 
-// RegisterReminder is banyan.RegisterCast for a message that reminders may store. The name is stored, so it must not
-// change. The message is stored as the fields of a state are, and can gain and lose fields.
+// RegisterReminder registers the message type M for use with [Remind], [RemindEvery] and [RemindCron]. It also
+// registers M as a cast, as [banyan.RegisterCast] does. Call it from an init function:
+//
+//	func init() { place.RegisterReminder[Expire]("%cart_expire") }
+//
+// The name is stored with each reminder, so it must not change. The message is encoded like a saved state, so a
+// deploy may add and remove fields. RegisterReminder panics if another message type for the same state has that
+// name.
 func RegisterReminder[M banyan.Note[S], S any](name string) {
 	banyan.RegisterCast[M](name)
 	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S](), cast: castTo[S]}

@@ -26,18 +26,23 @@ type Remote struct{ at banyan.Named[*remoteServer] }
 // At returns the Remote that sends its requests to node.
 func At(node banyan.Atom) Remote { return Remote{banyan.At[*remoteServer](serverName, node)} }
 
-// List is Placer.List of that node. ErrNotStarted: it takes no part.
+// List returns the placement of the processes that the node has declared, as [Placer.List] does there. It returns
+// [ErrNotStarted] if the node has not called [Start].
 func (r Remote) List(ctx context.Context) ([]Placement, error) {
 	list, err := banyan.Call(ctx, r.at, listQuery{})
 	return list, notStarted(err)
 }
 
-// Move has another node, or this one, run a placed process; of a tree all its children, or those that are named, like
-// "ingest/reader/7". The process stops first where it is; a saved state travels. Move returns when it has been started
-// there, or when ctx is done or a time has passed: a minute for a tree, and 100 s for a singleton.
-// It stays there until it exits, its node stops, or it is
-// moved again. Its callers wait meanwhile. Of several Moves at once each is carried out, one after the other.
-// The error is [ErrNotSaved] if the process has moved, but changes to its state were lost on the way.
+// Move moves a placed process to the node named to. name identifies a singleton, all children of a tree
+// ("ingest"), all copies of a child ("ingest/reader"), or one copy ("ingest/reader/7").
+//
+// The process stops on its current node and then starts on the new one, with its saved state. Its callers wait
+// during the move. It stays on the new node until it exits, that node stops, or it is moved again. Concurrent
+// moves are applied one after another.
+//
+// Move blocks until the process has started or ctx is done. It times out after a minute for a tree, and after
+// about 100 seconds for a singleton. It returns [ErrNotSaved] if the process has moved but its latest changes were
+// lost.
 func (r Remote) Move(ctx context.Context, name string, to banyan.Atom) error {
 	_, err := banyan.Call(ctx, r.at, moveQuery{name, to}, banyan.Timeout(3*takeTime))
 	return notStarted(err)

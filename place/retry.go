@@ -15,21 +15,23 @@ import (
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
-// MaxAttempts applies to [Jobs] and [Cron], and to the posts and reminders that [Entities] or a [Singleton] receive. It
-// sets after how many failures one of them becomes a [DeadLetter]. The pause between attempts doubles from 100 ms to a
-// minute, with jitter. The default for posts and jobs is 20 attempts, which take about ten minutes. Reminders have no
-// limit by default.
+// MaxAttempts applies to [Jobs] and [Cron], and to the posts and reminders that [Entities] or a [Singleton]
+// receive. It sets the number of failed attempts after which a job, post or reminder becomes a [DeadLetter].
+//
+// Retries use exponential backoff with jitter, from 100 ms up to a minute. The default for posts and jobs is 20
+// attempts, which take about ten minutes. By default, reminders are retried without limit.
 func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
 
-// RetryFor applies to jobs, posts and reminders, as [MaxAttempts] does. It limits the time since the first failure. The
-// pause between attempts grows to a hundredth of the period, but to at least a minute and at most an hour. With both
-// options, the first limit applies.
+// RetryFor applies to the same jobs, posts and reminders as [MaxAttempts]. It limits retries to the given period
+// after the first failure. If both options are set, retries stop at whichever limit is reached first.
+//
+// The backoff grows to one hundredth of the period, but its maximum is at least a minute and at most an hour.
 func RetryFor(period time.Duration) Option {
 	return option{"RetryFor", func(d *declaration) { d.retryFor = period }}
 }
 
-// Permanent marks the error of a job, a post or a reminder that must not be retried: it becomes a [DeadLetter] at
-// once. Permanent(nil) is nil.
+// Permanent wraps err to prevent retries. A job, post or reminder that fails with the returned error becomes a
+// [DeadLetter] immediately. Permanent returns nil if err is nil.
 func Permanent(err error) error {
 	if err == nil {
 		return nil
@@ -37,11 +39,14 @@ func Permanent(err error) error {
 	return &directedError{error: err, permanent: true}
 }
 
-// RetryAfter marks the error of a job, a post or a reminder that is to be retried after d, but at least 100 ms. That
-// does not count as a failure. Use it to poll: the attempt may have taken effect, and the work that the next one adds
-// has new ids. If nothing has happened, use [NotNow].
+// RetryAfter wraps err to request a retry after d, with a minimum of 100 ms. A job, post or reminder that returns
+// the result is retried without counting a failure. RetryAfter returns nil if err is nil.
 //
-// As the error of a call it is also [Temporary], and service.Answer sends d in Retry-After. RetryAfter(nil, d) is nil.
+// Use RetryAfter for polling. The attempt may have taken effect, and any work that the next attempt adds gets new
+// IDs. If the attempt had no effect, use [NotNow] instead.
+//
+// If the handler of a call returns the error, it is also [Temporary], and service.Answer sends d in the
+// Retry-After header.
 func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
@@ -49,15 +54,17 @@ func RetryAfter(err error, d time.Duration) error {
 	return &directedError{error: err, after: max(d, retry.FirstPause)}
 }
 
-// NotNow marks the error of an attempt that has had no effect, as when a provider has answered with 429. The job, step,
-// post or reminder is retried after d, but at least 100 ms. It keeps its ids, and uses no attempt. [Deadline] limits
-// how long a job does so.
+// NotNow wraps err to report that an attempt had no effect, for example because a provider responded with HTTP
+// 429. The job, workflow step, post or reminder is retried after d, with a minimum of 100 ms. It keeps its IDs,
+// and the attempt does not count toward [MaxAttempts]. Use [Deadline] to limit how long a job is retried this way.
+// NotNow returns nil if err is nil.
 //
-// NotNow speaks only for this attempt, and only for the function that calls it. It does not remove the doubt of an
-// earlier attempt, of an error such as a timeout, or of an attempt that has added a post or a job. A step that passes
-// on the NotNow of a callee is in doubt.
+// NotNow describes only the current attempt, and only the function that calls it. The work is still in doubt,
+// meaning that it may have taken effect, if an earlier attempt was in doubt, if err is an error such as a timeout,
+// or if the attempt has added a post or a job. A step that passes on a NotNow error from a process that it called
+// is also in doubt.
 //
-// As the error of a call or a consumer it is like [RetryAfter]. NotNow(nil, d) is nil.
+// Returned by the handler of a call or by a consumer, NotNow acts like [RetryAfter].
 func NotNow(err error, d time.Duration) error {
 	if err == nil {
 		return nil
@@ -95,8 +102,8 @@ type unattemptedError struct{ error }
 
 func (e unattemptedError) Unwrap() error { return e.error }
 
-// Attempt returns the number of the attempt at a job, counted from 1. With the self of a handler, it does so for a post
-// or a reminder. Elsewhere it returns 0.
+// Attempt returns the number of the current attempt, starting at 1. Pass the context of a job, or the self of a
+// handler that is processing a post or a reminder. For any other context, Attempt returns 0.
 func Attempt(ctx context.Context) int {
 	if a, _ := hooks.LastSender(ctx).(*activation); a != nil {
 		return a.turnWork.attemptNumber() // not work: ctx may be that of a cast, whose turn is over

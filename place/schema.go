@@ -16,13 +16,14 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Drop applies to [Entities], [Singleton] and [Child]. It declares that fields were removed from the saved state on
-// purpose. Their stored values are discarded when an entity is next written. Without Drop, the value of a removed field
-// is kept, and [Start] refuses a build that removes one field and adds a similar one, because that looks like a rename.
+// Drop applies to [Entities], [Singleton] and [Child]. It declares that fields were removed from the saved state
+// on purpose. Their stored values are discarded the next time the state is written. Without Drop, the value of a
+// removed field is kept, and [Start] rejects a build that removes one field and adds a similar one, because that
+// looks like a rename.
 //
-// A path has the stored names with dots between them, through any pointers and containers: "Balance", "Lines.Tax". For
-// the message of a reminder it begins with the registered name and a colon: "%cart_expire:Reason". A field is
-// dropped wherever its struct type occurs.
+// A path consists of stored field names separated by dots, such as "Balance" or "Lines.Tax". Pointers and
+// containers do not appear in it. For a field of a reminder's message, prefix the path with the registered name
+// and a colon, as in "%cart_expire:Reason". A field is dropped wherever its struct type occurs.
 func Drop(paths ...string) Option {
 	paths = slices.Clone(paths)
 	return option{"", func(d *declaration) { d.dropped = append(d.dropped, paths...) }}

@@ -12,23 +12,26 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Placed is what Start places: what Singleton gives.
+// Placed is a declaration that can be passed to [Start] or service.Main, such as the result of [Entities],
+// [Singleton], [Tree], [Jobs], [Cron], [KeyLog.Consume] or [Bundle].
 type Placed interface{ placed() *declaration }
 
-// Prefer applies to [Singleton] and [Child]. It names the nodes on which the process starts if it can, best first. A
-// running process does not move when a preferred node returns, unless it has [Takeover].
+// Prefer applies to [Singleton] and [Child]. It lists the nodes on which the process should start, in order of
+// preference. If none of them is available, the process starts on another node. It does not move back when a
+// preferred node returns, unless it also has [Takeover].
 func Prefer(nodes ...banyan.Atom) Option {
 	nodes = append([]banyan.Atom(nil), nodes...)
 	return option{"Prefer", func(d *declaration) { d.prefer = nodes }}
 }
 
-// Takeover applies to a [Singleton] or [Child] that has [Prefer]. It moves the process to a preferred node when that
-// has started, or its drain was undone, if Prefer names the current node later or not at all. The process stops before
-// it starts on the new node, and keeps its saved state.
+// Takeover applies to a [Singleton] or [Child] that has [Prefer]. It moves the process to a preferred node when
+// that node starts or its drain is undone, if the node ranks higher in Prefer than the current one. Nodes that are
+// not listed rank last. The process stops before it starts on the new node, and keeps its saved state.
 func Takeover() Option { return option{"Takeover", func(d *declaration) { d.want.Takeover = true }} }
 
-// Single is a server of which the cluster has one. It is a destination for Call and Cast on every node for which
-// Start was called with it.
+// Single is a reference to a singleton: a server with state S that runs on one node of the cluster at a time.
+// Declare one with [Singleton]. Use it as the destination of [banyan.Call], [banyan.Cast] or [Post] on any node
+// that has passed it to [Start].
 type Single[S any] struct {
 	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
@@ -38,9 +41,16 @@ type Single[S any] struct {
 
 var _ banyan.Via[int] = (*Single[int])(nil)
 
-// Singleton declares a server of which the cluster has at most one valid holder, under a unique name. start is
-// called wherever it is started; its context is canceled when the place is lost. At a stop, its running turn has 5 s,
-// and so has Terminate. For other limits, use a [Tree] and supervisor.Shutdown.
+// Singleton declares a server that runs on one node of the cluster at a time, and fails over to another if that
+// node is lost. It has at most one valid holder: see [Token]. The name must be unique among all declarations. Pass
+// the result to [Start] or service.Main on every node.
+//
+// start is the constructor, as for [banyan.Spawn]. It is called each time the singleton starts on a node, and its
+// context is canceled if that node stops holding the singleton. The state is not saved unless opts has an option
+// such as [Transactional].
+//
+// When the singleton is stopped, its current turn has five seconds to finish, and Terminate has another five. To
+// set other limits, use a [Tree] with supervisor.Shutdown.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
@@ -87,18 +97,21 @@ func (s *Single[S]) where(ctx context.Context, _ string) (banyan.Atom, error) {
 
 func (s *Single[S]) placed() *declaration { return s.d }
 
-// Name is the name that it was declared with.
+// Name returns the name that was passed to [Singleton].
 func (s *Single[S]) Name() string { return s.d.name }
 
-// String returns the name.
+// String returns the name of the singleton.
 func (s *Single[S]) String() string { return s.d.name }
 
-// Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.
+// Resolve returns a reference to the singleton's process. If no node holds the singleton, Resolve waits until one
+// does or ctx is done. The reference does not follow the singleton to another node, so prefer to pass s itself to
+// [banyan.Call] and [banyan.Cast].
 func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	return refOf(s.Try(ctx, banyan.Attempt{}))
 }
 
-// Try finds the process for one message of Call or Cast: see banyan.Via.
+// Try implements [banyan.Via]. [banyan.Call] and [banyan.Cast] call it to locate the singleton before each attempt
+// to deliver a message. Applications do not need to call it.
 func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
 	slot, err := s.slot(ctx)
 	if err != nil {

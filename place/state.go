@@ -12,33 +12,47 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Store keeps the states of placed processes outside the database. It does not support [ExpireAfter], [Kind.Prune],
-// [Map], [Once], [Post] or [Jobs], and calls are not resent. A deleted state is saved as a State without data whose
-// Version is math.MinInt32. A call of Load or Save has 5 s, whatever [StartTimeout] or the caller allows.
+// Store is the interface for saving the states of placed processes outside Banyan's database. To use one, pass it
+// to [Transactional], [Saved], [SavedEvery] or [SavedOnMove].
+//
+// A process with a Store cannot use [ExpireAfter], [Kind.Prune], [Map], [Once], [Post] or [Jobs], and calls to it
+// are not resent. Deleting a state saves a [State] with no data and a Version of [math.MinInt32]. Each call of
+// Load or Save has a timeout of five seconds, regardless of [StartTimeout] and of the caller's deadline.
 type Store interface {
-	// Load gives what was saved last under a name, nil if nothing was, and remembers the token: from then on lower
-	// ones are refused. Errors: ErrStale if it has seen a higher one.
+	// Load returns the state that was last saved under name, or nil if there is none. It must record the
+	// fencing token, and reject lower tokens for that name from then on. It returns [ErrStale] if it has
+	// already recorded a higher token.
 	Load(ctx context.Context, name string, token uint64) (*State, error)
-	// Save replaces what is there. It is ErrStale, and changes nothing, unless the token is the one of the last Load.
+	// Save replaces the state that is stored under name. If token is not the one that the last Load recorded,
+	// Save must change nothing and return [ErrStale].
 	Save(ctx context.Context, name string, token uint64, s State) error
 }
 
-// State is what is saved of a process.
+// State is the saved form of a process, as a [Store] loads and saves it.
 type State struct {
-	Version int // what its Snapshot gave; 0 for exported fields
-	Data    []byte
-	// Reminders of an entity: a store keeps them as they are, with the rest.
+	// Version is the version that the state's Snapshot method returned, or 0 if its exported fields were
+	// saved.
+	Version int
+	// Data is the encoded state.
+	Data []byte
+	// Reminders are the pending reminders of an entity. A Store must save them unchanged, together with the
+	// other fields.
 	Reminders []Reminder
 }
 
-// Snapshotter is what a state may have to be saved in a form of its own. Version is for Restore of later programs.
+// Snapshotter is implemented by a state that encodes itself, instead of having its exported fields saved. Such a
+// state must also implement [Restorer]. The version is stored with the data and passed to Restore, so that later
+// builds can read older formats.
 type Snapshotter interface {
 	Snapshot() (version int, data []byte, err error)
 }
 
-// Restorer reads what is stored. It is called after the constructor, and not if nothing was saved. A state that has
-// Restore but no Snapshot is saved by its fields, with version 0. Those are set before Restore is called, which
-// then converts what the state no longer has: see [ReadFields].
+// Restorer is implemented by a state that decodes or migrates its stored data. Restore is called after the
+// constructor, and only if a state was saved.
+//
+// For a [Snapshotter], Restore receives the version and data that Snapshot returned. A state that has Restore but
+// no Snapshot is saved by its fields, with version 0. Those fields are set before Restore is called, so Restore
+// only needs to convert fields that the type no longer has: see [ReadFields].
 type Restorer interface {
 	Restore(version int, data []byte) error
 }
@@ -60,40 +74,52 @@ func (s saving) gated() bool { return s == onChange || s == transactional }
 // lazy reports whether changes are acknowledged before they are saved.
 func (s saving) lazy() bool { return s == onTime || s == onMove }
 
-// Transactional applies to [Entities], [Singleton] and [Child]. It makes each turn, the handling of one message, a
-// transaction. The state is kept in the database, or in the given store.
+// Transactional applies to [Entities], [Singleton] and [Child]. It saves the state of the process, and makes each
+// turn a transaction. A turn is the handling of one message. The state is stored in the database, or in store if
+// one is given.
 //
-// If the handler of a call returns an error, the saved fields, the reminders and the casts of the turn are rolled back.
-// Otherwise replies, deferred ones included, and casts leave when the turn has been committed. The process handles its
-// next message meanwhile, and one commit covers many turns. A failed commit restarts the process from the stored state.
-// The constructor's state is not stored until a turn changes it. After a graceful stop, Terminate is a last turn. In
-// the database, a call whose outcome is unknown is resent until its deadline, and takes effect once.
+// If the handler of a call returns an error, the turn is rolled back: its changes to saved fields, its reminders
+// and its casts are discarded. Otherwise its casts and replies, including deferred replies, are sent once the turn
+// has committed. The process does not wait for the commit before it handles the next message, so one commit can
+// cover many turns. If a commit fails, the process restarts from the stored state.
 //
-// A blocking call from a handler first waits for earlier turns to commit and releases the casts of this turn, so that
-// order is kept. Neither these casts nor the call are rolled back. The same is true of timers, of fields that are not
-// saved, and of I/O that the handler does itself.
+// The state that the constructor returns is not stored until a turn changes it. In a graceful stop, Terminate runs
+// as the last turn. If the state is stored in the database, a call whose outcome is unknown is resent until its
+// deadline, and takes effect once.
 //
-// A message with the method ReadOnly() bool promises, if that returns true, not to change the state. Its turn does not
-// encode the state. This holds for Saved, too. Package servicetest fails a test in which the promise is broken.
+// To preserve message order, a blocking call from a handler first waits for earlier turns to commit, and sends the
+// casts that this turn has made so far. Neither those casts nor the call can be rolled back. Nor can timers,
+// changes to fields that are not saved, or I/O that the handler performs itself.
+//
+// A message can promise not to change the state by having a method ReadOnly() bool that returns true. Its turn
+// then skips encoding the state. This also applies to [Saved]. Package servicetest fails any test in which such a
+// message changes the state.
 func Transactional(store ...Store) Option { return saved("Transactional", transactional, 0, store) }
 
-// Saved applies to [Entities], [Singleton] and [Child]. It stores the state after each message that changed it, also if
-// the handler returned an error: in the database, or in the given store. The reply, deferred or not, and the next
-// message wait for the commit. Casts do not. The constructor's state is stored with the first message unless it is
-// empty; what Terminate changes is not stored. All nodes must use the same store. New programs should prefer
-// [Transactional].
+// Saved applies to [Entities], [Singleton] and [Child]. It saves the state after each message that changes it,
+// even if the handler returns an error. New programs should use [Transactional] instead. The state is stored in
+// the database, or in store if one is given. All nodes must use the same store.
+//
+// The reply, whether deferred or not, and the next message wait for the commit. Casts do not wait. The state that
+// the constructor returns is saved with the first message, unless it is empty. Changes made by Terminate are not
+// saved.
 func Saved(store ...Store) Option { return saved("Saved", onChange, 0, store) }
 
-// SavedEvery applies to [Entities], [Singleton] and [Child]. It stores the state within the given time after a message
-// changed it, and when the process stops gracefully, after Terminate. Replies do not wait: a crash of the process or
-// its node loses the changes of that time. A failed save is retried.
+// SavedEvery applies to [Entities], [Singleton] and [Child]. It saves the state in the background, no later than
+// the duration most after a message changes it. It also saves the state after Terminate when the process stops
+// gracefully. The state is stored in the database, or in store if one is given.
+//
+// Replies do not wait for the save, so a crash of the process or its node loses the changes since the last one. A
+// failed save is retried.
 func SavedEvery(most time.Duration, store ...Store) Option {
 	return saved("SavedEvery", onTime, most, store)
 }
 
-// SavedOnMove applies to [Entities], [Singleton] and [Child]. It stores the state only when the process stops
-// gracefully, after Terminate: for a drain, a move or sleep. A crash loses all changes since then. A failed save is
-// retried; see [ErrNotSaved].
+// SavedOnMove applies to [Entities], [Singleton] and [Child]. It saves the state only after Terminate, when the
+// process stops gracefully: because its node drains, it is moved, or it is idle. The state is stored in the
+// database, or in store if one is given.
+//
+// A crash loses all changes since the last graceful stop. A failed save is retried: see [ErrNotSaved].
 func SavedOnMove(store ...Store) Option { return saved("SavedOnMove", onMove, 0, store) }
 
 func saved(name string, when saving, every time.Duration, stores []Store) Option {

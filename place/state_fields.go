@@ -10,9 +10,11 @@ import (
 	"github.com/banyan-go/banyan/internal/codec"
 )
 
-// ReadFields sets the fields of old, a pointer to a struct, from the data that Restore gets with version 0. Fields are
-// matched by name. Those that are not stored stay as they are, and after an error all do. A Restore method uses it to
-// read fields that the state no longer has:
+// ReadFields decodes stored fields into old, which must be a pointer to a struct. data is what a Restore method
+// receives with version 0. Fields are matched by name, and those that are not stored are left unchanged. If
+// ReadFields returns an error, old is unchanged.
+//
+// Use it in a Restore method to migrate fields that the state no longer has:
 //
 //	func (s *Shelf) Restore(_ int, data []byte) error {
 //		var old struct{ Euros *int } // declared with place.Drop("Euros")

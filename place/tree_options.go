@@ -17,15 +17,16 @@ func Count(n int) Option {
 	}}
 }
 
-// Spread applies to a [Child] with a [Count], and to the shards of [Entities]. It puts each copy on the node that has
-// the fewest. With route.Zone, it first chooses the zone that has the fewest. Shards are spread over nodes by default.
+// Spread applies to a [Child] with a [Count], and to the shards of [Entities]. It places each copy on the node
+// that has the fewest copies. With [route.Zone], it first chooses the zone that has the fewest. Shards are spread
+// over nodes by default.
 func Spread(over route.Domain) Option {
 	return option{"Spread", func(d *declaration) { d.want.Spread = domain(over) }}
 }
 
-// Apart applies to a [Child] with a [Count], and to the shards of [Entities]. It never puts two copies on the same
-// node, or with route.Zone in the same zone. If there are more copies than nodes or zones, the rest do not run, so use
-// [Spread] for shards.
+// Apart applies to a [Child] with a [Count], and to the shards of [Entities]. It never places two copies on the
+// same node or, with [route.Zone], in the same zone. If there are more copies than nodes or zones, the extra
+// copies do not run, so use [Spread] for shards.
 func Apart(in route.Domain) Option {
 	return option{"Apart", func(d *declaration) { d.want.Apart = domain(in) }}
 }
@@ -43,13 +44,14 @@ func Near(children ...string) Option {
 	return option{"Near", func(d *declaration) { d.want.Near = children }}
 }
 
-// Role applies to all processes and job types. It runs them only on nodes that have all of these roles: see
-// cluster.Config.
+// Role applies to all processes and job types. It restricts them to nodes that have all of the given roles. A
+// node's roles are set in cluster.Config.
 func Role(roles ...string) Option {
 	return option{"Role", func(d *declaration) { d.want.Roles = roles }}
 }
 
-// Zone applies to all processes and job types. It runs them only on nodes in one of these zones: see cluster.Config.
+// Zone applies to all processes and job types. It restricts them to nodes in one of the given zones. A node's zone
+// is set in cluster.Config.
 func Zone(zones ...string) Option {
 	return option{"Zone", func(d *declaration) { d.want.Zones = zones }}
 }

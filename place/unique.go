@@ -21,23 +21,27 @@ func init() { // they may get fields
 	banyan.RegisterError("place.invalid_page", ErrInvalidPage)
 }
 
-// UniqueIndex gives each value to one entity of a kind. It is an [Option] of [Entities]. See [Unique].
+// UniqueIndex is an index in which each value belongs to at most one entity of a kind. Declare one with [Unique],
+// and pass it to [Entities] as an [Option].
 type UniqueIndex[V cmp.Ordered] struct{ x *index }
 
-// Unique applies to [Entities]. It declares an [Index] whose values no two entities can share:
+// Unique applies to [Entities]. It declares an [Index] in which no two entities can have the same value. The
+// function of returns the value for a state, or false if the state has none:
 //
 //	var byMail = place.Unique("mail", func(a *Account) (string, bool) { return a.Mail, a.Mail != "" })
 //
-// A turn that takes a value which another entity has fails with [ErrTaken] when its handler returns, and is rolled
-// back. A value is free once the turn that gives it up, or the deletion of its entity, has committed. Only turns that
-// take a value pay for the index, with one more commit before their own.
+// If a turn sets a value that another entity already has, the turn is rolled back after its handler returns, and
+// fails with [ErrTaken]. A value becomes available again when the turn that releases it, or the deletion of its
+// entity, has committed. A turn that claims a value needs one extra commit before its own. Other turns have no
+// extra cost.
 //
-// Entities that are stored already keep their values when the index is added. If several have the same, that raises an
-// alarm, and [Remote.Duplicates] lists them. Until the index is complete, and while a node that does not declare it has
-// shards of the kind, a turn that takes a value fails with [ErrIndexIncomplete].
+// When the index is added to an existing kind, stored entities keep their values. If several have the same value,
+// an alarm is raised, and [Remote.Duplicates] lists them. A turn that claims a value fails with
+// [ErrIndexIncomplete] while the index is being built, and while a node that does not declare the index holds
+// shards of the kind.
 //
-// If you change what of returns for a state, give the index a new name. [Start] refuses a new build whose function
-// disagrees with a sample of the stored states.
+// If you change what the function returns for a state, give the index a new name. [Start] rejects a build whose
+// function disagrees with a sample of the stored states.
 func Unique[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *UniqueIndex[V] {
 	x := Index(name, of).x
 	x.id += store.UniqueMark
@@ -50,8 +54,9 @@ func (u *UniqueIndex[V]) apply(d *declaration) { u.x.addTo(d) }
 
 func (x *index) unique() bool { return strings.HasSuffix(x.id, store.UniqueMark) }
 
-// Find returns the key of the entity that has a value. It starts no process, and sees every turn that was acknowledged
-// before it began. While the index is being built, it returns [ErrIndexIncomplete] for a value that it does not find.
+// Find returns the key of the entity that has the value v. found is false if no entity has it. Find does not start
+// the entity, and sees every turn that was acknowledged before the call. While the index is being built, it
+// returns [ErrIndexIncomplete] for a value that it does not find.
 func (u *UniqueIndex[V]) Find(ctx context.Context, v V) (key string, found bool, err error) {
 	r, err := readerAmong(ctx, u.x.kinds)
 	if err == nil && !isNaN(v) {
@@ -118,14 +123,16 @@ func (m findQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 	})
 }
 
-// Duplicate is a value of a [Unique] index that several entities got while the index was not in effect. No other entity
-// can take it. Change or delete all but one of them.
+// Duplicate describes a value of a [Unique] index that several entities share, because they stored it while the
+// index was not enforced. No other entity can claim the value. To resolve the conflict, change or delete all but
+// one of the entities.
 type Duplicate struct {
-	Index, Value string
-	Keys         []string
+	Index, Value string   // the name of the index, and the value as text
+	Keys         []string // the keys of the entities that have the value
 }
 
-// Duplicates returns up to 1,000 duplicates of a kind that the node has declared.
+// Duplicates returns up to 1,000 values that violate the [Unique] indexes of a kind. The node must have declared
+// the kind.
 func (r Remote) Duplicates(ctx context.Context, kind string) ([]Duplicate, error) {
 	list, err := banyan.Call(ctx, r.at, duplicatesQuery{kind})
 	return list, notStarted(err)

@@ -28,14 +28,15 @@ import (
 // Each answer, and every failure, causes a read, unless the answer has all new entries of a log. So losing one delays a
 // watcher by watchPoll at most.
 
-// Watch yields the committed state of an entity, and then the newest one after each change. It yields nil while nothing
-// is stored for the key. A reader that is slower than the changes skips versions. Watching starts no process and keeps
-// none awake, and it continues through moves and failures.
+// Watch returns an iterator that yields the committed state of the entity with the given key, and then the latest
+// state after each change. It yields nil if no state is stored. A slow reader skips intermediate states. Watch
+// neither starts the entity nor keeps it running, and continues across moves and node failures.
 //
-// The sequence ends only with an error: that of ctx, of a state that cannot be read, or of a database that has been
-// unavailable for ten seconds.
+// The iteration continues until the caller stops it or an error is yielded. That happens when ctx is done, when a
+// state cannot be decoded, or when the database has been unavailable for ten seconds.
 //
-// States are read as by [Kind.Peek], but all watchers on a node get the same value, so it must not be modified.
+// States are read as by [Kind.Peek], except that all watchers on a node share the same value. The caller must not
+// modify it.
 func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 	return func(yield func(S, error) bool) {
 		err := k.watch(ctx, key, func(v *version) bool {
