@@ -35,14 +35,16 @@ type attemptInfo struct {
 	number int
 }
 
-// StepID returns an id that is the same in all attempts at the step of ctx, and differs from that of any other.
-// place.JobID returns the same.
+// StepID returns the ID of the step that ctx belongs to, or "" outside a step. The ID is unique to the step and is
+// the same in all its attempts, so it can be used as an idempotency key. Within a step, place.JobID returns the
+// same value.
 func StepID(ctx context.Context) string {
 	a, _ := ctx.Value(attemptKey{}).(attemptInfo)
 	return a.id
 }
 
-// Attempt returns one more than the failures of the step of ctx, or 0 outside a step.
+// Attempt returns the number of the current attempt of the step that ctx belongs to, starting at 1, or 0 outside a
+// step. Only failures increase the number: an attempt that a crash has interrupted runs again with the same one.
 func Attempt(ctx context.Context) int {
 	a, _ := ctx.Value(attemptKey{}).(attemptInfo)
 	return a.number

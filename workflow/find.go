@@ -11,26 +11,29 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Filter selects the runs of [Find]. A field that is empty selects all.
+// Filter selects the runs that [Find] returns. An empty field matches all runs.
 type Filter struct {
 	Workflow string
 	Status   Status
 	IDPrefix string
-	// Children includes all child runs. Otherwise only parked ones are listed, and the steps of a parent name the rest.
+	// Children includes all child runs. By default, a child run is listed only if it is parked. The others can
+	// be found through StepInfo.Child of their parent's steps.
 	Children bool
 }
 
 // statusOrder has the runs that need an operator first, and the finished ones last.
 var statusOrder = []Status{Parked, Running, Waiting, Compensating, Completed, Failed, Canceled}
 
-// Find returns up to limit runs, at most 1,000, that match a filter. They are grouped by status, the parked ones first,
-// and then ordered from newest to oldest. cursor is "" for the first page, and is valid only for the same filter.
+// Find returns a page of up to limit runs that match f. The limit must be between 1 and 1,000. Runs are grouped by
+// status, with parked runs first, and are ordered from newest to oldest within each group.
 //
-// The cost of a page is bounded, so a page may be short or empty although more runs match: continue until next is "".
-// A run whose status changes meanwhile may be missed or listed twice.
+// Pass "" as cursor for the first page, and then the returned next, with the same filter. Find does a bounded
+// amount of work for each page, so a page may be short or empty although more runs match: continue until next is
+// "". A run whose status changes between pages may be missed or listed twice.
 //
-// During the first deploy of a release that has Find, and until the stored runs are indexed, it returns
-// place.ErrIndexIncomplete unless Children is set. An invalid filter, cursor or limit is a place.ErrInvalidPage.
+// Find returns [place.ErrInvalidPage] if the filter, cursor or limit is invalid. During an upgrade from a release
+// without Find, and until the stored runs have been indexed, it returns [place.ErrIndexIncomplete] unless
+// f.Children is set.
 func Find(ctx context.Context, f Filter, cursor string, limit int) (list []Info, next string, err error) {
 	if err := f.check(); err != nil {
 		return nil, "", fmt.Errorf("workflow: find runs: %w: %w", place.ErrInvalidPage, err)

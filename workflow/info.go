@@ -13,37 +13,45 @@ import (
 // Status is the state of a run.
 type Status string
 
-// The statuses. The last three are final.
+// The statuses of a run. Completed, Failed and Canceled are final.
 const (
-	Running      Status = "running"
-	Waiting      Status = "waiting" // for a signal, a time, a retry, a child or a crowded limit
+	// Running means that the workflow function or a step is executing, or is queued to execute.
+	Running Status = "running"
+	// Waiting means that the run is waiting for a signal, a timer, a retry, a child or a busy shared limit.
+	Waiting Status = "waiting"
+	// Compensating means that the run has failed or was canceled, and is undoing its steps.
 	Compensating Status = "compensating"
-	Parked       Status = "parked"
-	Completed    Status = "completed"
-	Failed       Status = "failed"
-	Canceled     Status = "canceled"
+	// Parked means that the run cannot continue safely without intervention. Info.Problem explains why.
+	Parked Status = "parked"
+	// Completed means that the workflow function has returned a result.
+	Completed Status = "completed"
+	// Failed means that the run has finished with an error.
+	Failed Status = "failed"
+	// Canceled means that the run has finished without a result after it was canceled or abandoned.
+	Canceled Status = "canceled"
 )
 
 // Finished reports whether the status is final.
 func (s Status) Finished() bool { return s == Completed || s == Failed || s == Canceled }
 
-// Info describes a run.
+// Info describes the status and the steps of a run. See [Ref.Get] and [Find].
 type Info struct {
 	Workflow string    `json:"workflow"`
 	ID       string    `json:"id"`
 	Status   Status    `json:"status"`
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
-	// Canceled is true once a cancellation has arrived. The run may still be compensating, or complete.
+	// Canceled reports whether the run has received a cancellation. It may still be compensating, and may
+	// still complete.
 	Canceled bool `json:"canceled,omitempty"`
-	// Error is that of the function. Problem says why the run is parked.
+	// Error is the error that the workflow function returned. Problem explains why the run is parked.
 	Error   string     `json:"error,omitempty"`
 	Problem string     `json:"problem,omitempty"`
-	Parent  Ref        `json:"parent,omitzero"`
-	Steps   []StepInfo `json:"steps"` // in the order in which they began
+	Parent  Ref        `json:"parent,omitzero"` // zero unless the run is a child
+	Steps   []StepInfo `json:"steps"`           // in the order in which they started
 }
 
-// Ref returns the run that i describes.
+// Ref returns a reference to the run that i describes.
 func (i Info) Ref() Ref { return Ref{i.Workflow, i.ID} }
 
 // StepInfo describes a step of a run.
@@ -53,18 +61,19 @@ type StepInfo struct {
 	State    string    `json:"state"` // running, waiting, ready, blocked, done or failed
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
-	Due      time.Time `json:"due,omitzero"` // of a wait or the next attempt
+	Due      time.Time `json:"due,omitzero"` // when the wait expires, or the next attempt is due
 	Failures int       `json:"failures,omitempty"`
-	Error    string    `json:"error,omitempty"` // the last one
+	Error    string    `json:"error,omitempty"` // the most recent error
 	// InDoubt means that the step has not succeeded, but an attempt may have taken effect.
 	InDoubt bool `json:"in_doubt,omitempty"`
-	Child   Ref  `json:"child,omitzero"`
+	Child   Ref  `json:"child,omitzero"` // the child run, if Kind is "child"
 	// Limit is the name of the shared limit that the step is waiting for, or "".
 	Limit string `json:"limit,omitempty"`
 }
 
-// List returns up to limit runs with a status, newest first. With "" it returns all, grouped by status. cursor is ""
-// for the first page, and next is "" on the last. It includes children. [Find] has more filters.
+// List returns a page of up to limit runs with the given status, newest first, including child runs. If status is
+// "", it returns all runs, grouped by status. Pass "" as cursor for the first page, and then the returned next,
+// which is "" on the last page. [Find] has more filters.
 func List(ctx context.Context, status Status, cursor string, limit int) (list []Info, next string, err error) {
 	var rows []place.Row[*state]
 	if status == "" {

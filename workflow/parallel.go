@@ -15,13 +15,15 @@ import (
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
-// Parallel runs functions at the same time, each with its own Run, waits for all, and joins their errors. They share
-// the names of steps.
+// Parallel runs the branches concurrently, waits for all of them, and returns their errors combined by
+// [errors.Join]. Each branch must use the [Run] that is passed to it. Step names must be unique across all
+// branches.
 //
-// If a branch returns an error, the waits of the others end as in a canceled run: sleeps, signals, retries and steps
-// that need a permit of a shared limit return an error that matches [ErrCanceled], and children are canceled. Parallel
-// omits those errors. Other steps still run. To let all branches finish, pass [Run.WithoutCancel], or record their
-// errors and return nil.
+// If a branch returns an error, the waits of the other branches are interrupted as in a canceled run. Sleeps,
+// waits for signals or retries, and steps that need a permit of a shared limit return an error that matches
+// [ErrCanceled], and child runs are canceled. Parallel omits those errors from its result. Other steps still run.
+// To let all branches finish, pass the result of [Run.WithoutCancel] as r, or have each branch record its error
+// and return nil.
 func Parallel(r *Run, branches ...func(*Run) error) error {
 	r.stopIfHalted()
 	if len(branches) == 0 {

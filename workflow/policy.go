@@ -31,26 +31,31 @@ type policy struct {
 // defaultTimeout is that of a job.
 const defaultTimeout = time.Minute
 
-// Timeout applies to [Step], [Call] and each sort of undo. It cancels the context of an attempt after d. If the
-// function has not returned a second later, the attempt fails without it, and counts toward the limits of the workflow
-// until it does. The default is a minute.
+// Timeout applies to [Step], [Call] and undos. It cancels the context of each attempt after d. The default is a
+// minute.
+//
+// If the function has not returned a second after that, the attempt counts as failed. The function still counts
+// toward the workflow's concurrency limits until it returns.
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
-// MaxAttempts applies to [Step], [Call] and each sort of undo. It sets after how many failures the step gives up. The
-// default is 20, which take about ten minutes. For an undo it is 5,000, which take more than three days.
+// MaxAttempts applies to [Step], [Call] and undos. It sets the number of failed attempts after which the step
+// gives up. The default is 20 attempts, which take about ten minutes. For an undo it is 5,000, which take more
+// than three days.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
-// RetryFor applies to [Step], [Call] and each sort of undo. It stops retrying when d has passed since the first
-// failure. With [MaxAttempts] too, the first limit applies. Neither limits a step that waits: see [Deadline].
+// RetryFor applies to [Step], [Call] and undos. It limits retries to the period d after the first failure. If
+// [MaxAttempts] is also set, retries stop at whichever limit is reached first. Neither option limits a step that
+// waits without failing: use [Deadline] for that.
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
 
-// Deadline applies to [Step], [Call] and each sort of undo. It gives the step up when d has passed since the function
-// first reached it, whatever it is waiting for. No attempt starts after that, and the context of a running one is
-// canceled. The step returns an error that matches context.DeadlineExceeded, or parks the run as it would for
-// [MaxAttempts]. [Ref.Retry] gives a step that has parked its run a new deadline.
+// Deadline applies to [Step], [Call] and undos. It limits the total time of the step, including all waits and
+// retries, to d from when the workflow function first reaches it. After the deadline, no attempt starts, and the
+// context of a running attempt is canceled. The step then returns an error that matches
+// [context.DeadlineExceeded], or parks the run in the same cases as after [MaxAttempts]. [Ref.Retry] gives a new
+// deadline to a step that has parked its run.
 //
-// The step keeps its first deadline, so d may be time.Until of a time in the input. If d is not positive, the step is
-// given up without an attempt.
+// The deadline is computed once and stored, so d may be time.Until(t) for a time t in the input. If d is not
+// positive, the step gives up without an attempt.
 func Deadline(d time.Duration) StepOption {
 	const longest = 100 * 365 * 24 * time.Hour // so that no time overflows
 	if d <= 0 {
@@ -59,16 +64,17 @@ func Deadline(d time.Duration) StepOption {
 	return StepOption{policy{deadline: min(d, longest)}}
 }
 
-// AsJob applies to [Step], [Call] and each sort of undo. It gives the step options of a job:
+// AsJob applies to [Step], [Call] and undos. It applies job options from package place to the step:
 //
-//   - place.Shared makes each attempt count toward a limit or a rate that other steps and jobs share.
-//   - place.Interruptible cancels the context of an attempt when the run is canceled, within a second. If the function
-//     then fails, the step returns [ErrCanceled], although it may have taken effect. It is for a [Step] with no undo or
-//     with [UndoByID]. [Run.WithoutCancel] turns it off.
-//   - place.JobTimeout, MaxAttempts, RetryFor and Deadline mean [Timeout], [MaxAttempts], [RetryFor] and [Deadline].
+//   - [place.Shared] makes each attempt count toward a concurrency or rate limit that other steps and jobs share.
+//   - [place.Interruptible] cancels the context of an attempt within a second after the run is canceled. If the
+//     function then returns an error, the step returns [ErrCanceled], although it may have taken effect. The
+//     option is allowed only on a [Step] that has no undo or has [UndoByID]. [Run.WithoutCancel] disables it.
+//   - [place.JobTimeout], [place.MaxAttempts], [place.RetryFor] and [place.Deadline] are equivalent to [Timeout],
+//     [MaxAttempts], [RetryFor] and [Deadline].
 //
-// AsJob panics on any other option. Assign its result to a package variable, so that this happens when the program
-// starts. A step that cannot honor these options parks its run before any attempt.
+// AsJob panics on any other option. Assign its result to a package-level variable, so that a mistake panics at
+// startup. If the options are not valid for a step, the run is parked before the step's first attempt.
 func AsJob(opts ...place.Option) StepOption {
 	o, err := placeHooks.OptionsOfStep(opts)
 	if err != nil {

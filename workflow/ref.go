@@ -16,13 +16,14 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Ref names a run. Its methods work on any node, and on a client of service.Dial.
+// Ref identifies a run by its workflow name and ID. See [Workflow.Of]. Its methods work on any node, and on a
+// client of service.Dial.
 type Ref struct {
 	Workflow string `json:"workflow"`
 	ID       string `json:"id"`
 }
 
-// String returns WORKFLOW/ID.
+// String returns the workflow name and the ID, separated by a slash.
 func (r Ref) String() string { return r.Workflow + "/" + r.ID }
 
 func refOf(key string) (r Ref) {
@@ -103,31 +104,43 @@ func (r Ref) control(ctx context.Context, do action) error {
 	return r.wrap(string(do), err)
 }
 
-// Cancel makes the run's waits and further steps return [ErrCanceled], and cancels its children. The run may still
-// complete: an attempt is interrupted only with place.Interruptible, and any other step that may have taken effect is
-// retried if its outcome decides what to undo. A run that is parked for a problem of its function compensates.
+// Cancel requests cancellation of the run and its children. The run's current waits and later steps return
+// [ErrCanceled]. A run that is parked because of a problem in its function starts to compensate.
 //
-// In a turn, Cancel commits with it, and is kept for a run that has not been started. Otherwise its errors include
-// [ErrFinished] and [ErrNotFound]. After ErrNotFound it still applies to a start that a turn had already committed.
+// The run may still complete. A running attempt is interrupted only if it has [place.Interruptible]. Any other
+// step that may have taken effect is still retried if its outcome determines what to undo.
 //
-// With the Context of a db.Tx, Cancel, Retry and Abandon commit with the transaction, and do not return ErrNotFound.
+// If ctx is the self of a saved process, the cancellation commits with the turn. If the run has not been started,
+// it is kept and applies when the run starts.
+//
+// With the Context of a db.Tx, Cancel, Retry and Abandon commit with the transaction, and do not return
+// [ErrNotFound].
+//
+// With any other context, Cancel returns [ErrFinished] if the run has already completed or failed, and ErrNotFound
+// if it has not been started. Even after ErrNotFound, the cancellation applies to a start that a turn had already
+// committed.
 func (r Ref) Cancel(ctx context.Context) error { return r.control(ctx, actionCancel) }
 
-// Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has
-// parked the run gets new attempts, or times out if it is an overdue wait. In a turn, Retry commits with it.
+// Retry makes an unfinished run call its workflow function again without delay. A step that is waiting for a retry
+// runs immediately. A step that has parked the run gets new attempts or, if it is an overdue wait, times out. If
+// ctx is the self of a saved process, the request commits with the turn.
 func (r Ref) Retry(ctx context.Context) error { return r.control(ctx, actionRetry) }
 
-// Abandon finishes a run at once as canceled, cancels its children, and undoes nothing more. It is for a parked run
-// that you have dealt with by other means. In a turn, Abandon commits with it.
+// Abandon immediately finishes the run with the status [Canceled], and cancels its children. The run's remaining
+// undos are skipped. Use it for a parked run that you have resolved by other means. If ctx is the self of a saved
+// process, the request commits with the turn.
 func (r Ref) Abandon(ctx context.Context) error { return r.control(ctx, actionAbandon) }
 
-// Settle states whether a step has taken effect, and continues the run. The step must have parked the
-// run, or be waiting for a retry. Its name is that of [StepInfo].
+// Settle records whether a step has taken effect, and resumes the run. Use it after you have checked the outcome
+// in the external system. step is the Name in the step's [StepInfo]. The step must have parked the run, or be
+// waiting for a retry.
 //
-// If it is done, the step returns result, which is decoded by encoding/json, or without one a zero value. A step with
-// an [Undo] needs a result. One of another type parks the run again. If the step is not done, it returns an error.
+// If done is true, the step returns result, decoded with encoding/json, or the zero value if result is empty. A
+// step with an [Undo] requires a result. A result of the wrong type parks the run again. If done is false, result
+// must be empty, and the step returns an error.
 //
-// The undo of a step has the name "NAME (undo)": it is skipped if it is done, and runs if not.
+// To settle the undo of a step, pass the name "NAME (undo)". The undo is skipped if done is true, and runs
+// otherwise.
 func (r Ref) Settle(ctx context.Context, step string, done bool, result json.RawMessage) error {
 	err := errors.Join(r.check(), checkResult(done, result))
 	if err == nil {
@@ -151,10 +164,11 @@ func checkResult(done bool, result json.RawMessage) error {
 	return nil
 }
 
-// Delete removes a finished run before it expires, or what is kept for one that has not been started. Its id can then
-// start another. For an unfinished run it returns place.ErrProtected: cancel or abandon that first.
+// Delete removes a finished run before it expires, so that its ID can be used again. For a run that has not been
+// started, it removes any stored signals and cancellation. For an unfinished run, it returns [place.ErrProtected]:
+// cancel or abandon the run first.
 //
-// Its descendants are deleted in the background, each when it has finished.
+// The run's descendants are deleted in the background, each once it has finished.
 func (r Ref) Delete(ctx context.Context) error {
 	err := r.check()
 	if err == nil {
@@ -163,7 +177,8 @@ func (r Ref) Delete(ctx context.Context) error {
 	return r.wrap("delete", err)
 }
 
-// Get describes the run, or returns [ErrNotFound].
+// Get returns the current status and steps of the run. It returns [ErrNotFound] if the run has not been started or
+// has expired.
 func (r Ref) Get(ctx context.Context) (Info, error) {
 	s, err := r.peek(ctx)
 	if err != nil {
@@ -184,7 +199,9 @@ func (r Ref) peek(ctx context.Context) (*state, error) {
 	return s, nil
 }
 
-// Watch yields the run as it changes, from when it has started until it has finished. A slow reader skips changes.
+// Watch returns an iterator that yields the run's current [Info], and a new one after each change. If the run has
+// not been started, Watch waits for it. A slow reader skips intermediate changes. The iteration stops after
+// yielding the finished run or an error.
 func (r Ref) Watch(ctx context.Context) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		for s, err := range runs.Watch(ctx, r.String()) {

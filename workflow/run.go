@@ -12,7 +12,8 @@ import (
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-// Run is the argument of a workflow's function. It belongs to one goroutine: see [Parallel].
+// Run is the handle that a workflow function passes to [Step], [Sleep], [Await] and the other steps. It must be
+// used by only one goroutine. To run steps concurrently, use [Parallel].
 type Run struct {
 	x    *execution
 	pass *pass
@@ -25,35 +26,40 @@ type Run struct {
 	group    *group // nil outside Parallel
 }
 
-// ID returns the id that the run was started with.
+// ID returns the ID that the run was started with.
 func (r *Run) ID() string { return refOf(r.x.ticket.Key).ID }
 
-// Scope returns a Run that puts name and a slash before the names of its steps. Use one for each round of a loop.
+// Scope returns a Run that prefixes the names of its steps with name and a slash. Step names must be unique within
+// a run, so use a different scope for each iteration of a loop.
 func (r *Run) Scope(name string) *Run {
 	scoped := *r
 	scoped.prefix += name + "/"
 	return &scoped
 }
 
-// WithoutCancel returns a Run whose steps begin, wait and are retried even if the run is canceled, or a branch of
-// a [Parallel] has failed. Use it to tell the customer, or for steps after a point of no return.
+// WithoutCancel returns a Run whose steps start, wait and are retried even if the run is canceled or another
+// branch of [Parallel] has failed. Use it for steps that react to a cancellation, such as notifying the customer,
+// and for steps after a point of no return.
 func (r *Run) WithoutCancel() *Run {
 	shielded := *r
 	shielded.shielded = true
 	return &shielded
 }
 
-// Has reports whether the run has begun a step. Use it to keep a removed step for the runs that have to undo it.
+// Has reports whether the run has already started a step with the given name in r's scope. When you remove a step
+// from a workflow, keep it under a check of Has, so that older runs can still undo it.
 func (r *Run) Has(name string) (ok bool) {
 	_, ok = r.x.journal.get(r.prefix + name)
 	return ok
 }
 
-// Continue begins the run again with another input, and without its steps. It does not return, except with
-// [ErrCanceled]. Use it for a run that would exceed the limit on steps.
+// Continue restarts the workflow function with a new input, and discards the run's stored steps. Use it in a long
+// loop that would exceed the limit of 1,000 steps. It returns [ErrCanceled] if the run has been canceled, and
+// otherwise does not return.
 //
-// The run keeps its id, its parent and the signals that it has not awaited, and [Workflow.Wait] returns the result of
-// the last function call. The steps before Continue are never undone. input must have the type of the workflow's input.
+// The run keeps its ID, its parent and its unread signals. [Workflow.Wait] returns the result of the last call of
+// the function. Steps before Continue are never undone. The run is parked if input does not have the workflow's
+// input type, or if Continue is called in a branch of [Parallel].
 func Continue[I any](r *Run, input I) error {
 	r.stopIfHalted()
 	if r.seesCancellation() {

@@ -12,16 +12,21 @@ import (
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-// Signal is the name of a signal with values of type T:
+// Signal is the name of an event that carries a value of type T to a run. Send it with [Signal.Send], and receive
+// it with [Await] or [Select]. Declare it as a constant:
 //
 //	const approval workflow.Signal[Approval] = "approval"
 type Signal[T any] string
 
-// Send passes a value to [Await] or [Select] in a run. It is kept until then, also if the run has not been started.
+// Send sends the signal with the given value to a run. The value is stored until the run receives it with [Await]
+// or [Select], even if the run has not been started yet.
 //
-// With the self of a saved process as ctx, it commits with the turn, and waits in that process's outbox while the run
-// has too many unread signals. Otherwise Send returns when it is durable, or [ErrFinished], or place.ErrOutboxFull for
-// too many signals, and opts may have an idempotency key. With the Context of a db.Tx, it commits with the transaction.
+// If ctx is the self of a saved process, the signal commits with the turn. It then waits in that process's outbox
+// while the run has too many unread signals. With the Context of a db.Tx, the signal commits with the transaction.
+//
+// With any other context, Send returns when the signal is durable, and opts may include an idempotency key from
+// place.Once. Send returns [ErrFinished] if the run has finished, and place.ErrOutboxFull if it has too many
+// unread signals.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue("the signal", value)
 	if err != nil {
@@ -38,11 +43,13 @@ type sentSignal[T any] struct {
 	Arg  T
 }
 
-// Await takes the oldest value of a signal, or returns [ErrTimeout]. A timeout of 0 means no limit. The step has the
-// name of the signal; use [Run.Scope] to await it again.
+// Await waits for a signal, and returns its oldest unread value. It returns [ErrTimeout] if none arrives within
+// timeout. A timeout of 0 means no limit. Await is a step that is named after the signal, so use [Run.Scope] to
+// await the same signal again.
 //
-// A signal that was committed in time beats the timeout, however late it is delivered. If a restore of the cluster may
-// have lost the signal, and the run has a step to undo, the run is parked until the signal or [Ref.Retry] arrives.
+// A signal that was committed before the timeout is received, however late it is delivered. If a restore from a
+// backup may have lost the signal, and the run has a step to undo, the run does not time out. It is parked until
+// the signal arrives or [Ref.Retry] is called.
 func Await[T any](r *Run, signal Signal[T], timeout time.Duration) (T, error) {
 	e := r.enter(string(signal), kindSignal)
 	if e.State == stepNew {
@@ -59,13 +66,13 @@ func deadline(timeout time.Duration) int64 {
 	return after(timeout)
 }
 
-// Case is a signal that [Select] waits for.
+// Case is one of the signals that [Select] waits for. Create one with [Signal.Into].
 type Case struct {
 	signal  string
 	receive func(*Run, entry)
 }
 
-// Into returns the case of [Select] that stores the value of the signal in v. If v is nil, the value is dropped.
+// Into returns a [Case] for [Select] that stores the signal's value in *v. If v is nil, the value is discarded.
 func (s Signal[T]) Into(v *T) Case {
 	return Case{string(s), func(r *Run, e entry) {
 		if v != nil {
@@ -76,8 +83,9 @@ func (s Signal[T]) Into(v *T) Case {
 
 const maxCases = 16
 
-// Select takes the oldest value of any of up to 16 signals, and returns the index of its case. The values of the others
-// are kept. If none arrives in time, it returns -1 and [ErrTimeout]. A timeout of 0 means no limit.
+// Select waits for any of 1 to 16 signals. It receives the oldest unread value among them, and returns the index
+// of its case. Other values remain for later steps. If no signal arrives within timeout, Select returns -1 and
+// [ErrTimeout]. A timeout of 0 means no limit.
 func Select(r *Run, name string, timeout time.Duration, cases ...Case) (int, error) {
 	e := r.enter(name, kindSelect)
 	if e.State == stepNew {

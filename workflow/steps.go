@@ -11,17 +11,23 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Step runs f at least once, and stores its result. Pass [StepID] to other systems as an idempotency key. An error or a
-// panic is retried as for a job: see [MaxAttempts], [Deadline], place.Permanent and place.NotNow. The last error is
-// stored and returned; errors.Is recognizes those of banyan.RegisterError and service.Error.
+// Step calls f with input, and stores and returns its result. When the workflow function is replayed, Step returns
+// the stored result without calling f. The name must be unique within the run.
 //
-// A step with an [Undo] does not return its last error if any attempt may have taken effect. The run is parked instead.
+// f runs at least once, so pass [StepID] to external systems as an idempotency key. If f returns an error or
+// panics, it is retried like a job: see [MaxAttempts], [Deadline], [place.Permanent] and [place.NotNow]. When the
+// step gives up, its last error is stored and returned. The stored error still matches, with errors.Is, the errors
+// declared with [banyan.RegisterError] or service.Error.
+//
+// If a step with an [Undo] gives up after an attempt that may have taken effect, the run is parked, and Step does
+// not return the error.
 func Step[I, O any](r *Run, name string, f func(context.Context, I) (O, error), input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindStep)
 	return activity[I, O]{f: f, input: input, policy: r.policy(e, opts)}.run(r, e)
 }
 
-// Call is a [Step] that calls a saved entity or singleton, and takes effect once. Only temporary errors are retried.
+// Call is a [Step] that sends m to a saved entity or singleton, and returns the reply. It uses [StepID] as the
+// idempotency key of the call, so the message takes effect once. Only temporary errors are retried.
 func Call[S, R any, Q banyan.Query[S, R]](r *Run, name string, to banyan.Dest[S], m Q, opts ...StepOption) (R, error) {
 	e := r.enter(name, kindCall)
 	call := func(ctx context.Context, m Q) (R, error) { return banyan.Call(ctx, to, m, place.Once(StepID(ctx))) }
@@ -37,7 +43,8 @@ func addressOf[S any](r *Run, to banyan.Dest[S]) string {
 	return fmt.Sprint(to)
 }
 
-// Sleep waits for d, counted from when the run first got here. Its only error is [ErrCanceled].
+// Sleep pauses the run for d, measured from when the run first reached this step. The timer survives crashes and
+// deploys. Sleep returns nil, or an error that matches [ErrCanceled].
 func Sleep(r *Run, name string, d time.Duration) error {
 	e := r.enter(name, kindSleep)
 	if e.State == stepNew {
@@ -47,9 +54,12 @@ func Sleep(r *Run, name string, d time.Duration) error {
 	return err
 }
 
-// Child runs another workflow, and returns its result. A child that fails undoes its own steps. To undo one that has
-// completed, pass [Undo] or [UndoCall]; other options do not apply. If such a child fails with a step that may have
-// taken effect, the run is parked.
+// Child starts a run of the workflow w, waits for it to finish, and returns its result. A child that fails undoes
+// its own steps. Both workflows must be passed to service.Main.
+//
+// To undo a completed child when the parent fails, pass [Undo] or [UndoCall]. If such a child fails, and one of
+// its steps has no undo but may have taken effect, the parent is parked. Passing any other option also parks the
+// parent.
 func Child[I, O any](r *Run, name string, w *Workflow[I, O], input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindChild)
 	p := policyOf(opts)

@@ -27,14 +27,14 @@ type undo struct {
 	run func(*Run, entry)
 }
 
-// UndoByID applies to [Step]. If the run fails or is canceled, it reverses the step if that was attempted at all,
-// however the attempts have ended. So the step never parks its run for an unknown outcome, and a cancellation does not
-// wait for its retries.
+// UndoByID applies to [Step]. It sets a function that reverses the step if the run fails or is canceled. f is
+// called if the step was attempted at all, whatever the outcome. An unknown outcome therefore never parks the run,
+// and a cancellation does not wait for the step's retries.
 //
-// f gets the step's input and [StepID]. It must succeed if there is nothing to reverse. It is a step itself, with opts
-// and its own StepID. If it gives up, the run is parked.
+// f receives the step's input and its [StepID], and must succeed if there is nothing to reverse. f runs as a step
+// of its own, with opts and its own StepID. If it gives up, the run is parked.
 //
-// A run that completes undoes nothing. To continue after a step has failed, put that step into a [Child].
+// A run that completes undoes nothing. To undo a failed step and then continue the run, put the step in a [Child].
 func UndoByID[I any](f func(ctx context.Context, input I, stepID string) error, opts ...StepOption) StepOption {
 	u := &undo{signature: reflect.TypeOf(f), byID: true, opts: opts}
 	u.callee = func(*Run) string { return "" }
@@ -47,11 +47,12 @@ func UndoByID[I any](f func(ctx context.Context, input I, stepID string) error, 
 	return StepOption{policy{undo: u}}
 }
 
-// Undo applies to [Step], [Call] and [Child]. It reverses the step if that has succeeded and its run fails or is
-// canceled. f gets the step's input and result, and is a step itself, with opts and its own [StepID]. If it gives up,
-// the run is parked.
+// Undo applies to [Step], [Call] and [Child]. It sets a function that reverses the step if the step has succeeded
+// and the run then fails or is canceled. f receives the step's input and result. It runs as a step of its own,
+// with opts and its own [StepID]. If it gives up, the run is parked.
 //
-// A step whose attempts have all returned plain errors is not undone. Prefer [UndoByID] unless f needs the result.
+// A step is not undone if all its attempts returned ordinary errors, which leave no doubt about the outcome.
+// Prefer [UndoByID] unless f needs the result.
 func Undo[I, O any](f func(ctx context.Context, input I, result O) error, opts ...StepOption) StepOption {
 	u := &undo{signature: reflect.TypeOf(f), opts: opts}
 	u.callee = func(*Run) string { return "" }

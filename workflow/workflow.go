@@ -18,13 +18,13 @@ import (
 )
 
 var (
-	// ErrCanceled is returned by the steps of a canceled run, and by [Workflow.Wait].
+	// ErrCanceled is returned by steps and by [Workflow.Wait] when the run has been canceled.
 	ErrCanceled = errors.New("the run was canceled")
-	// ErrTimeout is returned by [Await] and [Select].
+	// ErrTimeout is returned by [Await] and [Select] when no signal arrives before the timeout.
 	ErrTimeout = errors.New("no signal arrived in time")
-	// ErrNotFound means that a run has not been started, or has expired.
+	// ErrNotFound is returned when a run has not been started, or has expired or been deleted.
 	ErrNotFound = errors.New("no such run")
-	// ErrFinished means that a run has already finished.
+	// ErrFinished is returned when a signal or a command is sent to a run that has already finished.
 	ErrFinished = errors.New("the run has finished")
 )
 
@@ -51,7 +51,8 @@ const (
 	defaultConcurrency = 256
 )
 
-// Workflow is a function whose runs survive crashes and deploys. Pass it to service.Main or place.Start.
+// Workflow is a durable function with input I and result O, whose runs survive crashes and deploys. Declare one
+// with [Define], and pass it to service.Main or [place.Start].
 type Workflow[I, O any] struct {
 	declarations
 	name string
@@ -75,7 +76,7 @@ var definitions sync.Map
 
 func jobName(workflow string) string { return "workflow/" + workflow }
 
-// Option configures a workflow. [Define] takes it.
+// Option configures a workflow. Pass it to [Define].
 type Option struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
@@ -83,23 +84,31 @@ type Option struct {
 	jobs []place.Option
 }
 
-// Keep applies to [Define]. It sets how long a finished run is stored, and so how long its id cannot start another. The
-// default is seven days.
+// Keep applies to [Define]. It sets how long a finished run is stored. Its ID cannot be reused during that time.
+// The default is seven days, and the minimum is one second.
 func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 
-// Jobs applies to [Define]. It gives each step of the workflow the options of a job type.
+// Jobs applies to [Define]. It applies job options from package place to every step of the workflow:
 //
-// place.Concurrency, Limit, LimitBy, Rate, Shared, Grace, Role and Zone treat a step as they treat a job. The default
-// Concurrency is 256, and the function of LimitBy takes the workflow's input. place.JobTimeout, MaxAttempts and
-// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. place.Deadline sets that of [Deadline], but not
-// for undos. [Define] panics on place.OnFailure and place.Interruptible. [AsJob] gives options to a single step.
+//   - [place.Concurrency], [place.Limit], [place.LimitBy], [place.Rate], [place.Shared], [place.Grace],
+//     [place.Role] and [place.Zone] treat each step as a job. The default Concurrency is 256. The function of
+//     LimitBy takes the workflow's input.
+//   - [place.JobTimeout], [place.MaxAttempts] and [place.RetryFor] set the defaults of [Timeout], [MaxAttempts]
+//     and [RetryFor].
+//   - [place.Deadline] sets the default of [Deadline], except for undos.
+//
+// Define panics if opts includes [place.OnFailure] or [place.Interruptible]. To set options on a single step, use
+// [AsJob].
 func Jobs(opts ...place.Option) Option { return Option{jobs: opts} }
 
 var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
-// Define declares a workflow. The name is stored, and has up to 64 letters, digits, dots, hyphens and underscores;
-// Define panics on any other. If f returns an error, the run's steps are undone in reverse order. If f panics, the run
-// is parked.
+// Define declares a workflow whose runs execute f. Pass the result to service.Main or [place.Start]. f may be
+// replayed, so it must depend only on its input and the results of its steps: see the package documentation. If f
+// returns an error, the run's steps are undone in reverse order. If f panics, the run is parked.
+//
+// The name is stored with each run. It consists of 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
+// Define panics if the name is invalid or f is nil.
 func Define[I, O any](name string, f func(r *Run, input I) (O, error), opts ...Option) *Workflow[I, O] {
 	if !validName.MatchString(name) || f == nil {
 		panic(fmt.Sprintf("workflow: Define %q needs a function, and a name that matches %v", name, validName))
@@ -160,12 +169,14 @@ func (d *definition) tenantOf(input []byte) (string, error) {
 	return d.options.Key(input)
 }
 
-// Of returns a reference to the run with the given id.
+// Of returns a reference to the run with the given ID. It does not check that the run exists.
 func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 
-// Start begins a run, unless one with this id exists; the input is then ignored. With the self of a saved process as
-// ctx, the start commits with the turn. Otherwise Start returns when it is durable. An id has 1 to 128 bytes of UTF-8.
-// With the Context of a db.Tx, the start commits with the transaction.
+// Start starts a run with the given ID and input, and does not wait for it to finish. If a run with this ID
+// already exists, Start ignores the input and returns nil. An ID is 1 to 128 bytes of UTF-8.
+//
+// If ctx is the self of a saved process, the start commits with the turn. With the Context of a db.Tx, it commits
+// with the transaction. Otherwise Start returns when the run is durable.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	run := w.Of(id)
 	data, err := encodeValue("the input", input)
@@ -189,8 +200,11 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	return run.wrap("start", err)
 }
 
-// Wait returns the result of a run, or its error once its steps are undone. It waits until ctx is done, also for a run
-// that is parked or has not been started. errors.Is recognizes the errors of banyan.RegisterError and service.Error.
+// Wait blocks until the run with the given ID has finished or ctx is done. It returns the run's result or, once
+// its steps have been undone, its error. Wait keeps waiting if the run is parked or has not been started.
+//
+// The stored error still matches, with errors.Is, the errors declared with [banyan.RegisterError] or
+// service.Error.
 func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 	run := w.Of(id)
 	o, err := run.wait(ctx)
