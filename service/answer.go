@@ -12,12 +12,13 @@ import (
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
-// Problem is the body of a response with an error status.
+// Problem is the JSON body of a response with an error status.
 type Problem struct {
 	Error string `json:"error"`
 	// Maybe reports that the request may have taken effect, so a repeat without an idempotency key may apply it twice.
 	Maybe bool `json:"maybe"`
-	// Code is the name that [Error] or banyan.RegisterError has given the error, or "". Unlike the text, it is stable.
+	// Code is the name under which [Error] or [banyan.RegisterError] registered the error, or "". Unlike the text,
+	// it is stable.
 	Code string `json:"code,omitempty"`
 }
 
@@ -30,7 +31,7 @@ type Problem struct {
 //	422  the handler returned an error, the key was used for another message, or the state is too large
 //	500  the program or its setup is wrong: a panic, an unregistered type, or an error of a file, of TLS or of SQL
 //	503  a node, a process, the database or another system is unavailable, or the error is [place.Temporary].
-//	     Problem.Maybe says if the request may have taken effect
+//	     Problem.Maybe reports whether the request may have taken effect
 //
 // Only the program's own errors are shown to the client. Otherwise the body has a fixed phrase, and the error is
 // logged. A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,

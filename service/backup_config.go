@@ -14,8 +14,8 @@ import (
 	"github.com/banyan-go/banyan/service/internal/backups"
 )
 
-// BackupStore applies to -backup-dir, -restore and -check-state. It lets them take URLs with the given scheme, such as
-// "s3". open checks a URL and returns its store, without using the network.
+// BackupStore lets the flags -backup-dir, -restore and -check-state accept URLs with the given scheme, such as "s3".
+// open must validate a URL and return its store, without using the network.
 func BackupStore(scheme string, open func(url string) (backup.Store, error)) Option {
 	return option(func(p *parts) {
 		if p.backupStores == nil {

@@ -19,18 +19,20 @@ import (
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
-// DialOptions says how to reach a service. An empty field is taken from the variable of the flag that it is named
-// after, such as BANYAN_NODES.
+// DialOptions configures [Dial]. A zero field is read from the environment variable of the corresponding service flag,
+// such as BANYAN_NODES.
 type DialOptions struct {
-	// Nodes names some nodes of the service, such as "shop@10.0.0.1". One must be running. It names the others.
+	// Nodes lists some nodes of the service, such as "shop@10.0.0.1". At least one must be running. The client
+	// learns the other nodes from it.
 	Nodes []string
-	// CookieFile has the cluster's secret. The default is ~/.erlang.cookie.
+	// CookieFile is the file that holds the cluster's secret. The default is ~/.erlang.cookie.
 	CookieFile string
-	// CookieGroup allows that file to be readable by its group.
+	// CookieGroup allows CookieFile to be readable by its group.
 	CookieGroup bool
-	// TLS is the file of certificates, if the service has one.
+	// TLS is the TLS options file that names the certificates, if the service uses TLS. See [dist.TLS].
 	TLS string
-	// Port is the fixed port of the nodes, if they have one. No port mapper is asked then, unless EPMDPort is set.
+	// Port is the fixed port of the nodes, if they have one. If it is set, the port mapper (epmd) is not queried,
+	// unless EPMDPort is set too.
 	Port int
 	// EPMDPort is the port of the nodes' port mappers. The default is 4369.
 	EPMDPort int
@@ -140,8 +142,9 @@ func (o *DialOptions) readEnvironment() (err error) {
 	return nil
 }
 
-// Context returns ctx for calls through the client. It suits http.Server.BaseContext.
+// Context returns a context derived from ctx that sends calls through the client. Use it, for example, in
+// http.Server.BaseContext.
 func (c *Client) Context(ctx context.Context) context.Context { return c.node.Context(ctx) }
 
-// Close ends the client's connections. Calls and watches that are in progress fail.
+// Close closes the client's connections. Calls and watches in progress fail.
 func (c *Client) Close() error { return c.node.Stop(context.Background()) }

@@ -15,7 +15,8 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// Expose applies to a service that runs with -erlang. It lets Erlang and Elixir use declarations. See docs/elixir.md.
+// Expose makes declarations available to Erlang and Elixir nodes when the service runs with -erlang. See
+// docs/elixir.md. For each kind of declaration, clients can do the following:
 //
 //	a kind of place.Entities    peek and watch its states
 //	a place.IndexBy             page through the states that it lists

@@ -37,16 +37,17 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 
 var declaring sync.Mutex // makes the lookup and the registration in Error one step
 
-// Error declares an error for which [Answer] responds with a status from 400 to 499, or 503, also if it is wrapped. It
-// is registered under the name, as by banyan.RegisterError, so a handler on any node can return it. Call Error when the
-// program starts:
+// Error declares an error with an HTTP status. [Handle] and [Answer] respond with that status, even if the error is
+// wrapped. Error panics unless the status is 400 to 499, or 503. The error is registered under name, as by
+// [banyan.RegisterError], so a handler on any node can return it. Call Error when the program starts:
 //
 //	var ErrNoSuchSeat = service.Error("shop_no_such_seat", http.StatusNotFound, "the seat does not exist")
 //
 // With 429 or 503 the error is temporary: it is not stored for an idempotency key, and the response has a Retry-After
 // header. Return it only if the request has had no effect.
 //
-// A repeated declaration returns the first error, so that two builds can share a test. It panics if they differ.
+// Declaring a name again returns the first error, so that two builds can share a test. Error panics if the status or
+// the text differs.
 func Error(name string, status int, text string) error {
 	if (status < 400 || status > 499) && status != http.StatusServiceUnavailable {
 		panic(fmt.Sprintf("service.Error(%q): invalid status %d: use 400 to 499, or 503", name, status))

@@ -160,7 +160,8 @@ func (s *Service) requestContext(ctx context.Context) context.Context {
 	return context.WithValue(s.Node.Context(ctx), streamsKey{}, &s.streams)
 }
 
-// Ready returns nil if the node should get work, and otherwise the reason. It is what /health/ready reports.
+// Ready returns nil if the node is ready to accept work, and otherwise an error with the reasons. /health/ready reports
+// the same result.
 func (s *Service) Ready(ctx context.Context) error {
 	if !s.ready.Load() {
 		return outcome.ErrStarting

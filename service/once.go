@@ -15,8 +15,8 @@ import (
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
-// Once is [place.Once] with the key in the request's Idempotency-Key header. A client that repeats a request with the
-// same key gets the first reply, and the handler of the message does not run again:
+// Once makes a call idempotent, using the request's Idempotency-Key header as the key of [place.Once]. A client that
+// repeats a request with the same key gets the first reply, and the handler of the message does not run again:
 //
 //	cart, err := banyan.Call(r.Context(), carts.Of(user), AddItem{item}, service.Once(r))
 //	service.Answer(w, cart, err)
@@ -25,17 +25,17 @@ import (
 // quotes and commas. Both forms name the same key. If the header is missing or empty, the call has no key. If it is
 // malformed, too long or repeated, the call fails with [place.ErrInvalidKey], for which [Answer] responds with 400.
 //
-// A call is a repeat if its request is the same, also when another build makes a different message of it, or if its
+// A call is a repeat if its request is the same, even if another build derives a different message from it, or if its
 // message is the same. A request is its method, URL, body and headers, except those of proxies and tracing. Once reads
-// up to 64 KiB that the handler has left of the body, and keeps them for it. If more is left, or r has not come through
-// the service's server, only messages are compared.
+// up to 64 KiB of the unread body, which the handler can still read afterwards. If more is left, or r has not come
+// through the service's server, only messages are compared.
 //
 // A key is scoped to the entity or singleton that is called, and covers one message to it. Authorize the request before
 // the call: the same key and message get the stored reply, regardless of who sends them. See [OnceFor].
 func Once(r *http.Request) banyan.CallOption { return once(r, func(key string) string { return key }) }
 
-// OnceFor is [Once] with keys that belong to a client, such as the authenticated user. Two clients that choose the same
-// key do not affect each other. A key of OnceFor is never a repeat of one of Once.
+// OnceFor is like [Once], but scopes the key to a client, such as the authenticated user. Two clients that choose the
+// same key do not affect each other. A key of OnceFor never matches a key of Once.
 func OnceFor(r *http.Request, client string) banyan.CallOption {
 	return once(r, func(key string) string {
 		sum := sha256.Sum256([]byte(key + "\n" + client))

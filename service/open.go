@@ -51,10 +51,12 @@ func Open(ctx context.Context, name string, args []string, parts ...any) (*Embed
 
 func embedding(running chan<- *Service) parts { return parts{running: running} }
 
-// Context returns ctx for calls through this node. It suits http.Server.BaseContext and gRPC interceptors.
+// Context returns a context derived from ctx that sends calls through this node. Use it in http.Server.BaseContext or
+// in a gRPC interceptor.
 func (e *Embedded) Context(ctx context.Context) context.Context { return e.requestContext(ctx) }
 
-// Done is closed when the node has stopped: after Close, a failure, or "banyan node decommission".
+// Done returns a channel that is closed when the node has stopped: after Close, a failure, or "banyan node
+// decommission".
 func (e *Embedded) Done() <-chan struct{} { return e.done }
 
 // Close drains the node and stops it. Stop your own server first. Close returns the error that stopped the node, if

@@ -15,7 +15,7 @@ import (
 
 const maxModuleName = 200
 
-// Perform returns a function for place.Jobs that runs each attempt in Elixir, by the perform/1 of a module:
+// Perform returns a function for [place.Jobs] that runs each attempt in Elixir, by calling perform/1 of a module:
 //
 //	var mails = place.Jobs("mail", service.Perform[Mail]("Shop.Mailer"), place.JobTimeout(10*time.Second))
 //
@@ -26,7 +26,7 @@ const maxModuleName = 200
 // An attempt does not outlive its Go node, so a rolling deploy can kill and repeat a long job on each node in turn. To
 // avoid that, set place.Grace to the job's timeout, and the flag -drain to ten seconds more.
 //
-// Perform panics if the name of the module is empty, or if T has no form as an Erlang term.
+// Perform panics if the name of the module is empty, or if T cannot be encoded as an Erlang term.
 func Perform[T any](module string) func(context.Context, T) error {
 	module = strings.TrimPrefix(module, "Elixir.")
 	if module == "" || len(module) > maxModuleName {

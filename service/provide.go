@@ -19,10 +19,9 @@ type dependencyKey = reflect.Type
 // dependencies maps each *banyan.Node of a service to a *sync.Map from dependencyKey to a pointer to the value.
 var dependencies sync.Map
 
-// Provide applies to the startup of each node. It gives the node a dependency of type T, such as a mail client, which
-// [Use] returns. The node calls f once when it starts: after its database is open and before it runs placed processes.
-// Provide and [Before] options run in the order of the arguments, so each can use the dependencies of earlier ones. An
-// error from f stops the service.
+// Provide gives each node a dependency of type T, such as a mail client, which [Use] returns. The node calls f once
+// when it starts: after its database is open and before it runs placed processes. Provide and [Before] options run in
+// the order of the arguments, so each can use the dependencies of earlier ones. An error from f stops the service.
 //
 // If the value is an [io.Closer], it is closed at shutdown, after the placed processes have stopped.
 //

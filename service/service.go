@@ -29,15 +29,15 @@ import (
 	"github.com/banyan-go/banyan/service/internal/gateway"
 )
 
-// Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
-// first call.
+// Service is a running node and its components. It is complete by the time the functions of [HTTP] and [Start] are
+// called. Placer is still nil in the functions of [Provide] and [Before].
 type Service struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
-	Node    *banyan.Node
-	Cluster *cluster.Cluster
-	DB      *db.DB
-	Placer  *place.Placer
+	Node    *banyan.Node     // the local node
+	Cluster *cluster.Cluster // its cluster membership
+	DB      *db.DB           // the database
+	Placer  *place.Placer    // runs the node's entities and singletons
 	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
 	RPC *rpc.Server
 
@@ -59,8 +59,7 @@ type Service struct {
 	gateway       atomic.Pointer[gateway.Gateway] // nil without -erlang
 }
 
-// Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations. Each option says
-// first which part of the service it applies to.
+// Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations.
 type Option interface{ apply(*parts) }
 
 type option func(*parts)
@@ -92,28 +91,31 @@ type parts struct {
 	running     chan<- *Service // Open: receives the service when it is ready
 }
 
-// HTTP applies to the HTTP server. It serves the handler that routes returns. The context of each request carries the
-// node, so pass r.Context() to calls. The service itself handles /health/.
+// HTTP serves the handler that routes returns, at the address of the flag -http. routes is called once, when the node
+// has started. The context of each request carries the node, so pass r.Context() to calls. The service itself handles
+// /health/.
 func HTTP(routes func(*Service) http.Handler) Option {
 	return option(func(p *parts) { p.http = routes })
 }
 
-// Start applies to the startup of each node. It calls f when everything else has started, before the first request. An
-// error from f stops the service. Processes that f starts have 5 s to stop: use [Before] for those that need longer.
+// Start calls f on each node when everything else has started, before the first request. An error from f stops the
+// service. Processes that f starts have 5 s to stop: use [Before] for those that need longer.
 func Start(f func(context.Context, *Service) error) Option {
 	return option(func(p *parts) { p.start = append(p.start, f) })
 }
 
-// Running is what Before has started: an *app.Running is one.
+// Running is a component that a [Before] function has started, such as an *app.Running.
 type Running interface {
-	Done() <-chan struct{}      // closed when it has ended
-	Wait() error                // waits for that, and says why; nil after Stop
-	Stop(context.Context) error // ends it, and waits
+	// Done returns a channel that is closed when the component has exited.
+	Done() <-chan struct{}
+	// Wait blocks until the component has exited, and returns the cause. It returns nil after Stop.
+	Wait() error
+	// Stop stops the component and waits for it to exit.
+	Stop(context.Context) error
 }
 
-// Before applies to the startup of each node. It calls f when the database is open, and before the node runs placed
-// processes, so Service.Placer is still nil. Use it to open tables that they need, and to start processes that every
-// node runs.
+// Before calls f on each node when the database is open, and before the node runs placed processes, so Service.Placer
+// is still nil. Use it to open tables that they need, and to start processes that every node runs.
 //
 // f returns what it has started, or nil. If that exits on its own, the service stops with its error. Otherwise it is
 // stopped after the placed processes.
@@ -122,22 +124,25 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 	return option(func(p *parts) { p.setups = append(p.setups, setup{run: run}) })
 }
 
-// With applies to the node. It passes options such as banyan.WithWorkers to banyan.Start. If they include a transport,
-// the service ignores -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
+// With passes node options, such as [banyan.WithWorkers], to [banyan.Start]. If they include a transport, the service
+// ignores -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }
 
-// Signals applies to the shutdown of [Main] and [Run]. It sets the signals that stop the service, in place of SIGTERM
-// and Ctrl-C. With an empty list no signal is handled: cancel the context of Run instead.
+// Signals sets the signals that stop [Main] and [Run], in place of SIGTERM and Ctrl-C. With an empty list no signal is
+// handled: cancel the context of Run instead.
 func Signals(list ...os.Signal) Option { return option(func(p *parts) { p.signals = list }) }
 
-// Nodes applies to the flag -nodes. It sets its default.
+// Nodes sets the default of the flag -nodes, which lists the nodes of the cluster.
 func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes = names }) }
 
-// Main runs a service until it is signaled to stop, and then exits the program. parts are declarations, such as those
-// of place.Entities, place.Jobs and workflow.Define, and [Option] values. To repair a damaged database file, Main
-// restarts the program.
+// Main runs a service until it receives SIGTERM or Ctrl-C, and then exits the program. It reads its settings from the
+// command line and the environment. parts are declarations, such as those of [place.Entities], [place.Jobs] and
+// workflow.Define, and [Option] values.
+//
+// The exit status is 0 after a graceful shutdown, 1 after a failure, and 2 if the command line is invalid. To repair a
+// damaged database file, Main restarts the program.
 func Main(name string, parts ...any) {
 	p := standalone()
 	p.ownsProgram = true
@@ -168,8 +173,9 @@ func status(err error, out io.Writer) int {
 	return 1
 }
 
-// Run is Main with a context that ends the service, and the arguments of the command line. It returns when the node has
-// drained and stopped. If the error wraps [db.ErrDamaged], the next run repairs the database from the other nodes.
+// Run is like [Main], but reads its flags from args, also stops when ctx is done, and does not exit the program. list
+// holds the declarations and options. Run returns when the node has drained and stopped. If the error wraps
+// [db.ErrDamaged], the next run repairs the database from the other nodes.
 func Run(ctx context.Context, name string, args []string, list ...any) error {
 	return launch(ctx, name, args, list, standalone())
 }

@@ -22,13 +22,13 @@ import (
 //	service.Stream(w, r, wallets.Watch(r.Context(), key))
 //
 // The id of an event is a hash of its data, so a browser that reconnects, to any node, gets the current state unless it
-// has that already. A state that equals the last one is not sent. An idle stream has a comment every 15 seconds.
+// has that already. A state that equals the last one is not sent. An idle stream sends a comment every 15 seconds.
 //
 // For the entries of place.KeyLog.Follow, the id is the cursor. Pass the header Last-Event-ID to Follow, and a browser
 // gets each entry once.
 //
 // If the sequence fails, Stream sends an event of the type "problem" with a [Problem]. It then returns, as it does when
-// the node drains (see [UntilDrain]) or the reader takes nothing for 10 seconds, and the browser reconnects after a
+// the node drains (see [UntilDrain]) or the client reads nothing for 10 seconds, and the browser reconnects after a
 // second. An error before the first state is an ordinary [Answer], unless it is temporary.
 //
 // For place.ErrGap the event has the type "gap", also before the first entry. Its id is a cursor with which the browser

@@ -12,13 +12,13 @@ import (
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
-// UntilDrain returns a context for a WebSocket or another response without an end. It is canceled when the node drains
-// or stops, and the handler should then close its connection, so that the client connects to another node. [Stream] and
+// UntilDrain returns a context for a WebSocket or another long-lived response. It is canceled when the node drains or
+// stops, and the handler should then close its connection, so that the client connects to another node. [Stream] and
 // [Events] do that.
 //
-// The contexts of a node are canceled at random times within 5 ms for each of them, but within -http-stop-timeout, so
-// that the clients do not all return at once. The node serves them meanwhile. ctx is that of a request, or derives from
-// it.
+// So that clients do not all reconnect at once, the node cancels these contexts at random times. The period is 5 ms
+// times the number of open contexts, and at most -http-stop-timeout. The node keeps serving them meanwhile. ctx must be
+// the context of a request, or derive from it.
 //
 //	ctx, cancel := service.UntilDrain(r.Context())
 //	defer cancel()

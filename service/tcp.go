@@ -16,13 +16,13 @@ import (
 	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
-// TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
+// TCP serves plain TCP connections. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
 // that address. A node listens from when it is ready until it is asked to stop. While it is short of CPU, it accepts
-// connections more slowly. It closes those beyond -max-connections at once.
+// connections more slowly. It immediately closes connections beyond -max-connections.
 //
 // The context is like that of an HTTP request: it carries the node, and works with [UntilDrain]. The connection is
-// closed when handle returns or panics, or at a stop after -http-stop-timeout. Package registry gives it a process and
-// a key.
+// closed when handle returns or panics, or during shutdown after -http-stop-timeout. Use package registry to give each
+// connection a process and a key.
 func TCP(handle func(ctx context.Context, conn net.Conn)) Option {
 	return option(func(p *parts) { p.tcp = handle })
 }

@@ -55,9 +55,9 @@ type serviceParts struct {
 	rehearsal *rehearsal // nil outside Rehearse
 }
 
-// Cluster is the nodes of one test. They are numbered from 0.
+// Cluster is the simulated cluster of one test. Its nodes are numbered from 0.
 type Cluster struct {
-	// Sim is the simulated network: it cuts links, and delays what goes over them.
+	// Sim is the simulated network. Use it to cut connections and to delay traffic. Node 0 is named "n0@sim".
 	Sim *banyantest.Sim
 
 	t     *testing.T
@@ -127,9 +127,9 @@ func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 	run(t, nodes, parts, nil, f)
 }
 
-// RunService is [Run] with the arguments of service.Main: placed processes and options. Each node runs Provide, Before,
-// Start and HTTP whenever it starts, and stops them, in the same order as in production. The options of service.With
-// apply, except for a transport. service.Signals and service.Nodes have no effect.
+// RunService is like [Run], but takes the arguments of [service.Main]: declarations and options. Each node runs
+// Provide, Before, Start and HTTP whenever it starts, and stops them, in the same order as in production. The options
+// of service.With apply, except for a transport. service.Signals and service.Nodes have no effect.
 //
 // The test fails if something that Before started exits on its own, or returns an error from a graceful stop.
 func RunService(t *testing.T, nodes int, f func(*Cluster), parts ...any) {
@@ -408,7 +408,8 @@ func (c *Cluster) pick(node int) *incarnation {
 
 func (in *incarnation) up() bool { return !in.stopping.Load() && !in.killed.Load() }
 
-// On is a context for calls from a node.
+// On returns a context for calls from the given node. Pass it to [banyan.Call] and to other functions that take their
+// node from a context. Call On again after the node restarts.
 func (c *Cluster) On(node int) context.Context {
 	if c.crash == nil {
 		return c.Sim.Node(nodeName(node)).Context(c.t.Context())
@@ -417,10 +418,11 @@ func (c *Cluster) On(node int) context.Context {
 	return in.service.Node.Context(in.calls)
 }
 
-// Service is what runs on a node, as the functions of service.HTTP and service.Start get it.
+// Service returns the service on the given node: the value that the functions of [service.HTTP] and [service.Start]
+// receive.
 func (c *Cluster) Service(node int) *service.Service { return c.pick(node).service }
 
-// Number is the number of a node, as of where an entity is; -1: it is none of these.
+// Number returns the number of the node with the given name, or -1 if the cluster has no such node.
 func (c *Cluster) Number(node banyan.Atom) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -437,7 +439,8 @@ func (c *Cluster) number(node banyan.Atom) int {
 	return -1
 }
 
-// Kill ends a node at once, as SIGKILL does, and returns when the others have noticed.
+// Kill stops a node abruptly, as SIGKILL does, and advances time by three seconds so that the other nodes notice. The
+// node keeps its data, and stays down until [Cluster.Restart] or [Cluster.Update].
 func (c *Cluster) Kill(node int) {
 	if in := c.running(node); in != nil {
 		in.killed.Store(true)

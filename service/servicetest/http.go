@@ -32,7 +32,8 @@ func (c *Cluster) Serve(node int, r *http.Request) *httptest.ResponseRecorder {
 	return in.serve(in.handler, r)
 }
 
-// Do has a handler answer a request without a body on a node, as the service would. See also [Cluster.Serve].
+// Do sends a request without a body to the handler that routes returns for a node, and returns the response. To use the
+// routes of the [service.HTTP] option, or to send a body, use [Cluster.Serve].
 func (c *Cluster) Do(node int, routes func(*service.Service) http.Handler, method, url string) *httptest.ResponseRecorder {
 	in := c.pick(node)
 	return in.serve(routes(in.service), httptest.NewRequestWithContext(c.t.Context(), method, url, nil))

@@ -11,7 +11,7 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Kind is a kind of entities with any state type, as place.Entities returns it.
+// Kind is the result of [place.Entities], for any state type.
 type Kind interface {
 	Name() string
 	ShardOf(key string) int

@@ -37,8 +37,9 @@ func (c *Cluster) Update(node int, placed ...place.Placed) error {
 	return c.update(node, b)
 }
 
-// UpdateService is [Cluster.Update] with all arguments of service.Main: the node gets the routes, dependencies and
-// options of that build too. From then on, a node does not know the job types that only another build was given.
+// UpdateService is like [Cluster.Update], but takes all arguments of [service.Main]: the node gets the routes,
+// dependencies and options of that build too. From then on, a node does not know the job types that only another build
+// was given.
 func (c *Cluster) UpdateService(node int, parts ...any) error {
 	c.t.Helper()
 	c.jobs.Separate.Store(true)
@@ -55,8 +56,8 @@ func (c *Cluster) update(node int, b build) error {
 	return err
 }
 
-// Restart is [Cluster.Update] with the build that the node last ran. It starts a node that was killed, and
-// restarts a running one gracefully.
+// Restart starts a node again with its data and the build that it last ran. A running node is stopped gracefully first.
+// Errors are as for [Cluster.Update].
 func (c *Cluster) Restart(node int) error {
 	c.t.Helper()
 	c.mu.Lock()
@@ -77,7 +78,7 @@ func (c *Cluster) Add() int {
 	return c.AddWithRoles()
 }
 
-// AddWithRoles is [Cluster.Add] for a node that has roles, as with the flag -role. See place.Role.
+// AddWithRoles is like [Cluster.Add], but gives the node roles, as the flag -role does. See [place.Role].
 func (c *Cluster) AddWithRoles(roles ...string) int {
 	c.t.Helper()
 	c.mu.Lock()
