@@ -11,5 +11,6 @@
 // the database (if it has one). The body of a 503 response has one reason per line. The endpoints are not
 // authenticated, and a reason can contain an error message with a file path.
 //
-// All functions are safe for concurrent use. A check takes at most two seconds.
+// All functions are safe for concurrent use. [Handler] responds within two seconds. [Live] and [Ready] are limited by
+// their context.
 package health

@@ -19,22 +19,26 @@ import (
 	"github.com/banyan-go/banyan/introspect"
 )
 
-// Options say what a node needs to be ready. The zero value will do for one without a database.
+// Options configures the readiness check. The zero value is suitable for a node without a database.
 type Options struct {
-	// Storage tells how the database is, see package introspect/storage.
+	// Storage provides the status of the database. If it is nil, the database is not checked. See package
+	// introspect/storage.
 	Storage introspect.Storage
-	// Cluster makes a node wait that has not begun to join a cluster. One that has is not ready before it is
-	// a member. Nor is one that a Handler has seen in a cluster, and that is out of it.
+	// Cluster makes a node not ready until it has joined a cluster. Even without it, a node that has begun to join
+	// is not ready until it is a member, and a [Handler] that has seen the node in a cluster reports it as not
+	// ready once it has left.
 	Cluster bool
-	// Checks are the program's own. The text of an error is the reason. They run at once, each on a goroutine of its
-	// own. One that panics, or has not returned after 2 s, has failed.
+	// Checks are additional readiness checks. They run concurrently, each in its own goroutine. A check fails if it
+	// returns an error, whose text becomes the reason, or if it panics. It also fails if it has not returned when
+	// its context is done, which in [Handler] is after two seconds.
 	Checks []func(context.Context) error
 }
 
 // patience is how long an answer may take.
 const patience = 2 * time.Second
 
-// Handler answers /health/live and /health/ready, whatever stands before that in the path.
+// Handler returns a handler for the liveness and readiness checks of node. It serves every path that ends in /live or
+// /ready, such as /health/live, and responds with 404 to other paths.
 func Handler(node *banyan.Node, o Options) http.Handler {
 	o.Checks = slices.Clone(o.Checks)
 	for i, check := range o.Checks {
@@ -72,11 +76,12 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 	})
 }
 
-// ErrHangs says that no new process gets its turn.
+// ErrHangs is returned by [Live] when a new process is not scheduled in time.
 var ErrHangs = errors.New("processes are not being scheduled: all workers are blocked in handlers")
 
-// Live reports whether the node works: a new process gets its turn before ctx ends. A node that has as many processes
-// as it may have is alive: a restart would lose them all.
+// Live checks that the node schedules processes. It starts one, and returns nil when that runs, or [ErrHangs] if ctx is
+// done first. It also returns nil if the node has reached its process limit, because a restart would lose all of those
+// processes. Any other error from starting the process is returned.
 func Live(ctx context.Context, node *banyan.Node) error {
 	ran := make(chan struct{})
 	if _, err := banyan.Go(node, func(*banyan.Self) error { close(ran); return nil }); errors.Is(err, banyan.ErrTooManyProcesses) {
@@ -92,7 +97,8 @@ func Live(ctx context.Context, node *banyan.Node) error {
 	}
 }
 
-// Ready says why the node should get no work now. Empty: it should.
+// Ready returns the reasons why the node should not receive work, or none if it is ready. ctx must carry the node (see
+// [banyan.Node.Context]), and should have a deadline.
 func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string) {
 	return ready(ctx, node, o, new(seen))
 }

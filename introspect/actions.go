@@ -14,21 +14,23 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Action is what can be done to a process by hand.
+// Action is an operation that an operator can apply to a process or a node.
 type Action string
 
-// The actions.
+// Actions on a process, for [View.Act].
 const (
-	// Exit sends the exit signal shutdown: the process cleans up and ends, unless it traps exits.
+	// Exit sends the exit signal shutdown. The process cleans up and exits, unless it traps exits.
 	Exit Action = "exit"
-	// Kill ends it at once.
+	// Kill terminates the process immediately.
 	Kill Action = "kill"
-	// Suspend has a server handle nothing until Resume.
+	// Suspend stops a server from handling messages until Resume.
 	Suspend Action = "suspend"
-	Resume  Action = "resume"
+	// Resume lets a suspended server handle messages again.
+	Resume Action = "resume"
 )
 
-// Act does something to a process. by says who wants it: that is logged on its node, and is an event of its monitor.
+// Act applies an action to a process. by names the operator. The action is logged on the process's node, and recorded
+// as an event of that node's monitor. Act returns [ErrNoProcess] if the process has exited.
 func (v View) Act(ctx context.Context, pid banyan.PID, do Action, by string) error {
 	_, err := put[banyan.Atom](ctx, v, actQuery{pid, do, by})
 	return err
@@ -103,19 +105,20 @@ func (s *inspector) note(e sysmon.Event, err error) {
 	}
 }
 
-// What can be done to a node, beside what can be done to a process.
+// Actions on a node, for [View.ActOnNode].
 const (
-	// Drain takes a node out of service: it gets nothing new, and finishes what it has. It stays a member.
+	// Drain takes a node out of service: it receives no new work, and finishes what it has. It remains a member.
 	Drain Action = "drain"
-	// Undrain takes it back.
+	// Undrain returns a drained node to service.
 	Undrain Action = "undrain"
 )
 
 // drainTime is how long a node may take to finish what it has. Then it says what it still waits for.
 const drainTime = 15 * time.Minute
 
-// ActOnNode does something to a node. by says who wants it: that is logged there, and is an event of its monitor.
-// Drain has only begun when it returns; how it ends is an event too.
+// ActOnNode applies [Drain] or [Undrain] to a node; "" is the queried node. by names the operator. The action is logged
+// on that node, and recorded as an event of its monitor. ActOnNode does not wait for a drain to finish: the outcome is
+// recorded as another event.
 func (v View) ActOnNode(ctx context.Context, node banyan.Atom, do Action, by string) error {
 	if node == "" { // if an answer is lost, the next node that is looked through must not take it for itself
 		pid, err := v.Find(ctx, "", inspectorName)
@@ -177,7 +180,8 @@ func (q nodeActQuery) here(ctx context.Context, s *inspector) (banyan.Atom, erro
 	return "ok", nil
 }
 
-// Note logs on a node that somebody did something by hand, as by a Storage; "" is the one that is looked through.
+// Note logs an operator's action on a node, such as one made through a [Storage]; "" is the queried node. on names the
+// subject of the action, and text describes it.
 func (v View) Note(ctx context.Context, node banyan.Atom, on, text string) error {
 	_, err := put[banyan.Atom](ctx, v, noteQuery{node, on, text})
 	return err

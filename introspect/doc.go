@@ -8,14 +8,15 @@
 //	list, err := v.Processes(ctx, introspect.ProcessQuery{Sort: introspect.ByQueue, Most: 20})
 //	p, err := v.Process(ctx, list.Rows[0].PID, introspect.WithState)
 //
-// A node can be queried if its program imports this package; nothing has to be started. The node that receives a query
-// forwards it to the others. ctx must carry the local node: see banyan.Node.Context.
+// A node can be queried if its program imports this package; nothing has to be started. The node that receives a query,
+// called the queried node, forwards it to the others. ctx must carry the local node: see [banyan.Node.Context].
 //
 // # Bounds
 //
-// Every result is bounded in size, and reports what was omitted. Each node has one second to respond ([Patience]). A
-// node that times out appears as a row with an error, as does anything else that cannot be read. For a node without
-// this package, or with an older version of it, only membership data is available; unknown values are negative.
+// Every result is bounded in size, and reports what was omitted, usually as a count in its LeftOut field. A field of
+// type []Failure lists the nodes that did not respond. Each node has one second to respond ([Patience]). A node that
+// times out appears as a row with an error, as does anything else that cannot be read. For a node without this package,
+// or with an older version of it, only membership data is available; unknown values are negative.
 //
 // # Costs
 //

@@ -11,11 +11,11 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Events is an answer: of all nodes that have a monitor, see package sysmon.
+// Events is the result of [View.Events]. It covers the nodes that run a [sysmon.Monitor].
 type Events struct {
 	Alarms []sysmon.Alarm // the oldest first
 	Rows   []sysmon.Event // the newest first
-	// Unwatched are the nodes that have no monitor, Silent those that did not answer.
+	// Unwatched lists the nodes that have no monitor, and Silent those that did not respond.
 	Unwatched []banyan.Atom
 	Silent    []Failure
 }
@@ -23,7 +23,8 @@ type Events struct {
 // maxEvents bounds an answer.
 const maxEvents = 500
 
-// Events asks a node, or all if it is "", for the alarms that are set and the last events, most of them at most.
+// Events returns the active alarms and the latest events of a node, or of all nodes if node is "". most limits the
+// number of events, and is capped at 500.
 func (v View) Events(ctx context.Context, node banyan.Atom, most int) (Events, error) {
 	return put[Events](ctx, v, eventsQuery{node, min(max(most, 0), maxEvents)})
 }

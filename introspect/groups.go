@@ -15,27 +15,27 @@ import (
 	"github.com/banyan-go/banyan/pg"
 )
 
-// Group is a process group as a node sees it.
+// Group describes a process group, as one node sees it.
 type Group struct {
 	Scope, Name string
 	Members     int
-	// On are the nodes with members, and how many each has.
+	// On lists the nodes that have members, with the number on each.
 	On []Share
 }
 
-// Share is a node's part of something.
+// Share is a count for one node, such as its number of members of a group.
 type Share struct {
 	Node banyan.Atom
 	N    int
 }
 
-// GlobalName is a name that the whole cluster knows, of package global.
+// GlobalName is a cluster-wide name that is registered with package global.
 type GlobalName struct {
 	Name string
 	PID  banyan.PID
 }
 
-// Groups is an answer.
+// Groups is the result of [View.Groups].
 type Groups struct {
 	Groups  []Group
 	Names   []GlobalName
@@ -44,7 +44,7 @@ type Groups struct {
 
 const maxGroups = 500
 
-// Groups lists the process groups and global names that a node knows; "" is the one that is looked through.
+// Groups returns the process groups and global names that a node knows, up to 500 of each; "" is the queried node.
 func (v View) Groups(ctx context.Context, node banyan.Atom) (Groups, error) {
 	return put[Groups](ctx, v, groupsQuery{node})
 }

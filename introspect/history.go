@@ -12,18 +12,18 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// History is how a node was in the time before now.
+// History holds the recent metrics of one node.
 type History struct {
 	Node banyan.Atom
-	// Silent says why there is none; empty if there is.
+	// Silent is the reason why the history is unavailable, or empty.
 	Silent string
 	sysmon.History
 }
 
-// Histories is an answer, sorted by node.
+// Histories is the result of [View.Histories], sorted by node.
 type Histories struct {
 	Nodes   []History
-	LeftOut int // the least busy ones
+	LeftOut int // number of nodes omitted; the 12 busiest are kept
 }
 
 const (
@@ -31,8 +31,8 @@ const (
 	maxHistorySteps = 200
 )
 
-// Histories asks a node, or all if it is "", how they were in the time before now, in so many steps: what their
-// monitors remember, see sysmon.Monitor.History.
+// Histories returns the metrics of a node, or of all nodes if node is "", for the last window, divided into the given
+// number of steps (1 to 200). See [sysmon.Monitor.History].
 func (v View) Histories(ctx context.Context, node banyan.Atom, window time.Duration, steps int) (Histories, error) {
 	return put[Histories](ctx, v, historyQuery{node, window, min(max(steps, 1), maxHistorySteps)})
 }
@@ -74,7 +74,7 @@ func (h History) sum(m sysmon.Measure) (sum float64) {
 	return sum
 }
 
-// Of are the values of a measure, nil if the node does not know it.
+// Of returns the values of a measure, or nil if the node does not record it.
 func (h History) Of(m sysmon.Measure) []float64 {
 	for _, s := range h.Series {
 		if s.Measure == m {

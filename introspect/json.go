@@ -13,8 +13,8 @@ import (
 	"unicode"
 )
 
-// JSON gives an answer of this package as programs read it: names in small letters with underscores, durations in
-// seconds, pids as text, and null for what is not known.
+// JSON encodes a result of this package as indented JSON. Field names are in snake_case, durations are in seconds, pids
+// are strings, and unknown values are null.
 func JSON(answer any) ([]byte, error) {
 	b, err := marshal(plain(reflect.ValueOf(answer)))
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Link is a node's link to another.
+// Link describes a node's connection to another node.
 type Link struct {
 	To  banyan.Atom
-	Via banyan.Atom // the node that it goes through, if any
-	// RoundTrip is how long a message takes there and back; negative if there was no answer.
+	Via banyan.Atom // the node that relays the connection, if any
+	// RoundTrip is the round-trip time of a message. It is negative if the peer did not respond.
 	RoundTrip         time.Duration
 	Began             time.Time
-	Silent            time.Duration
+	Silent            time.Duration // time since anything was received
 	BytesIn, BytesOut int64
-	Queued            int // bytes that wait to be written
+	Queued            int // bytes waiting to be written
 	// SharedMemory is set only by nodes of earlier releases.
 	//
 	// Deprecated: Nodes no longer use shared memory.
@@ -31,15 +31,16 @@ type Link struct {
 	//
 	// Deprecated: Nodes no longer use shared memory.
 	WhyNotShared string
-	// RecentIn and RecentOut are the bytes of the last moment, which Recent is the length of; 0 if it is not known.
+	// RecentIn and RecentOut are the bytes received and sent during the last interval, whose length is Recent. All
+	// three are 0 if unknown.
 	RecentIn, RecentOut int64
 	Recent              time.Duration
 }
 
-// In is how many bytes a second came lately; negative if it is not known.
+// In returns the recent receive rate in bytes per second, or a negative number if it is unknown.
 func (l Link) In() float64 { return l.rate(l.RecentIn) }
 
-// Out is how many bytes a second were written lately; negative if it is not known.
+// Out returns the recent send rate in bytes per second, or a negative number if it is unknown.
 func (l Link) Out() float64 { return l.rate(l.RecentOut) }
 
 func (l Link) rate(bytes int64) float64 {
@@ -99,7 +100,7 @@ func (t *traffic) recent(l *Link, now time.Time) {
 	}
 }
 
-// MaxLinks bounds how many links a node tells of.
+// MaxLinks is the maximum number of connections that a node reports.
 const MaxLinks = 100
 
 // links reads the links and asks each peer for the round trip.

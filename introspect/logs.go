@@ -20,7 +20,7 @@ type LogRecord struct {
 	Text  string
 }
 
-// Logs is an answer.
+// Logs is the result of [View.Logs].
 type Logs struct {
 	Rows   []LogRecord // the newest last
 	Silent []Failure
@@ -29,8 +29,8 @@ type Logs struct {
 // maxRecords bounds an answer.
 const maxRecords = 1000
 
-// Logs asks a node, or all if it is "", for the last records of their logs from a level on: of programs that keep them,
-// see sysmon.KeepLog.
+// Logs returns the latest log records of level from or higher, of a node or of all nodes if node is "". most limits
+// their number, and is capped at 1,000. Only programs that use [sysmon.KeepLog] retain records.
 func (v View) Logs(ctx context.Context, node banyan.Atom, from slog.Level, most int) (Logs, error) {
 	return put[Logs](ctx, v, logsQuery{node, int(from), min(max(most, 0), maxRecords)})
 }

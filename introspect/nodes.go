@@ -21,16 +21,17 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Node is what is known of a node. Numbers that are not known are negative.
+// Node describes the status of a node. Unknown numbers are negative.
 type Node struct {
 	Name banyan.Atom
-	// State and Reach are those of its membership, as the node sees it that was asked; empty if it is in no cluster.
+	// State and Reach are the node's membership state and reachability, as the queried node sees them. They are
+	// empty if it is in no cluster.
 	State, Reach  string
 	Zone, Version string
-	// Silent says why the node did not answer; empty if it did. What follows is then from its last load
-	// report, or unknown.
+	// Silent is the reason why the node did not respond, or empty. If it is set, the remaining fields come from the
+	// node's last load report, or are unknown.
 	Silent string
-	// Took is how long it took to answer.
+	// Took is the node's response time.
 	Took time.Duration
 
 	Began       time.Time // when its program started
@@ -39,32 +40,33 @@ type Node struct {
 	Draining    bool
 
 	Processors  int
-	Runnable    int // goroutines that wait for a processor
+	Runnable    int // goroutines waiting for a CPU
 	Goroutines  int
-	Memory      int64 // of Go's heap
-	MemoryLimit int64 // Go's, 0 for none
+	Memory      int64 // bytes of Go's heap
+	MemoryLimit int64 // Go's memory limit, or 0 if there is none
 
 	Processes, MaxProcesses, Stuck int
-	Queue                          int   // messages that wait, in all mailboxes
-	QueueBytes                     int64 // of them
-	// In, Out and Turns are messages a second: received, sent and handled.
+	Queue                          int   // messages waiting in all mailboxes
+	QueueBytes                     int64 // size of those messages
+	// In, Out and Turns are the messages received, sent and handled per second.
 	In, Out, Turns float64
 
+	// These count processes and messages since the node started. [banyan.Stats] describes the message counters.
 	Started, Crashed, Killed                         int64
 	Late, Expired, Unhandled, DeadLetters, Overflows int64
 
 	// Streams is zero for a node of an earlier release.
 	Streams Streams
-	// Waits is nil if this node is silent, or if it or the node that was asked runs an earlier release.
+	// Waits is nil if this node is silent, or if it or the queried node runs an earlier release.
 	Waits *Waits
 
 	Links   []Link
 	Sees    []Belief
 	Alarms  []sysmon.Alarm
-	Watched bool // it has a monitor, see package sysmon
+	Watched bool // whether it runs a monitor of package sysmon
 
-	// Queues, Busiest and Restarted are the first five of its processes: by messages that wait, by messages a second
-	// received, and by restarts. Only those that have any are listed, and none of Banyan's own.
+	// Queues, Busiest and Restarted are the node's top five processes by mailbox length, by messages received per
+	// second, and by restarts. They omit processes for which that value is zero, and Banyan's own.
 	Queues, Busiest, Restarted []Process
 }
 
@@ -79,7 +81,8 @@ type Waits struct {
 type Streams struct {
 	Sockets, EventStreams int64 // of the routes of a service
 	Watchers, Followers   int64 // of states and logs
-	// Topics have Subscribers on the node, and Members have joined a presence topic on it.
+	// Topics and Subscribers count the node's pubsub topics that have subscribers, and those subscribers. Members
+	// counts the presence members that joined on the node.
 	Topics, Subscribers, Members int64
 }
 
@@ -96,13 +99,14 @@ func streamsOf(node *banyan.Node) Streams {
 	}
 }
 
-// Missing reports whether the node has not answered, and should have: one that has left, or is down, need not. Nor is
-// one missing that has said that it does not know the question.
+// Missing reports whether the node unexpectedly failed to respond. It is false for a node whose state is "left" or
+// "down", and for one that does not support the query.
 func (n Node) Missing() bool {
 	return n.Silent != "" && n.Silent != cannotBeAsked && n.State != "left" && n.State != "down"
 }
 
-// Absent says which nodes but one are missing or out of service: then that one should not be restarted.
+// Absent returns a reason for each node, other than the one named but, that is missing or draining. If there are any,
+// that node should not be restarted.
 func Absent(nodes []Node, but banyan.Atom) (reasons []string) {
 	for _, n := range nodes {
 		switch {
@@ -116,18 +120,19 @@ func Absent(nodes []Node, but banyan.Atom) (reasons []string) {
 	return reasons
 }
 
-// Belief is what a node thinks of a member.
+// Belief is one node's view of the membership state and reachability of a member.
 type Belief struct {
 	Node         banyan.Atom
 	State, Reach string
 }
 
-// Nodes asks all nodes how they are, and the one that is asked which there are. The list is sorted by name.
+// Nodes returns the status of every node that the queried node knows, sorted by name. A node that does not respond is
+// included, with [Node.Silent] set.
 func (v View) Nodes(ctx context.Context) ([]Node, error) {
 	return put[[]Node](ctx, v, nodesQuery{"", atOnce(ctx)})
 }
 
-// Node asks one node how it is.
+// Node returns the status of one node.
 func (v View) Node(ctx context.Context, name banyan.Atom) (Node, error) {
 	list, err := put[[]Node](ctx, v, nodesQuery{name, atOnce(ctx)})
 	if err != nil || len(list) == 0 {
@@ -136,7 +141,7 @@ func (v View) Node(ctx context.Context, name banyan.Atom) (Node, error) {
 	return list[0], nil
 }
 
-// Names are those of the nodes that take part, sorted. Only the node that is looked through is asked.
+// Names returns the sorted names of the nodes that a query of all nodes would reach. It contacts only the queried node.
 func (v View) Names(ctx context.Context) ([]banyan.Atom, error) {
 	return put[[]banyan.Atom](ctx, v, namesQuery{})
 }

@@ -22,7 +22,8 @@ type Outbox struct {
 	Posts, Jobs int
 	// Oldest is how long the node has been trying to deliver the oldest of these posts.
 	Oldest time.Duration
-	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either that failed.
+	// Delivered, Ran and Failures count, since the node started, the posts that it delivered, the jobs that
+	// succeeded, and the failed attempts at either.
 	Delivered, Ran, Failures uint64
 	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of.
 	// Counting stops at 1,000.

@@ -10,7 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// ParsePID reads a pid as PID.String prints it, with or without its angle brackets.
+// ParsePID parses a pid in the format of [banyan.PID.String], with or without the angle brackets.
 func ParsePID(s string) (banyan.PID, error) {
 	fail := func() (banyan.PID, error) {
 		return banyan.PID{}, fmt.Errorf("invalid pid %q: want the printed form, like <shop@host.17.3/1234>", s)

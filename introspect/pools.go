@@ -13,17 +13,17 @@ import (
 	"github.com/banyan-go/banyan/route"
 )
 
-// Pool is a pool of workers, of package route.
+// Pool describes a worker pool of package route.
 type Pool struct {
 	Name     string
-	PID      banyan.PID // of who keeps it
-	Size     int        // workers that there are to be
-	On       []Share    // those that run
-	Restarts int        // in the present period
-	Why      string     // one does not run; empty: all do
+	PID      banyan.PID // the process that manages the pool
+	Size     int        // desired number of workers
+	On       []Share    // running workers, by node
+	Restarts int        // restarts in the current period
+	Why      string     // why a worker is not running; empty if all are
 }
 
-// Running is how many of its workers run.
+// Running returns the number of running workers.
 func (p Pool) Running() int { return total(p.On) }
 
 func total(list []Share) (n int) {
@@ -33,7 +33,7 @@ func total(list []Share) (n int) {
 	return n
 }
 
-// Pools is an answer, sorted by name.
+// Pools is the result of [View.Pools], sorted by name.
 type Pools struct {
 	Rows    []Pool
 	LeftOut int
@@ -42,7 +42,7 @@ type Pools struct {
 
 const maxPools = 200
 
-// Pools lists the pools that are kept by processes of a node, or of all if it is "".
+// Pools returns the pools that are managed on a node, or on all nodes if node is "".
 func (v View) Pools(ctx context.Context, node banyan.Atom) (Pools, error) {
 	return put[Pools](ctx, v, poolsQuery{node})
 }

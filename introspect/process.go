@@ -17,45 +17,46 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Detail is what can be known of one process.
+// Detail describes one process in full. It is the result of [View.Process].
 type Detail struct {
 	Process
 	Names       []banyan.Atom
 	GroupLeader banyan.PID
-	Trapping    bool // exit signals become messages
-	Owed        int  // calls that it has yet to answer
+	Trapping    bool // whether exit signals arrive as messages
+	Owed        int  // deferred calls that it has not answered yet
 	Active      time.Time
 	Links       []banyan.PID
-	Watches     []banyan.Watch // whom it monitors
+	Watches     []banyan.Watch // the processes that it monitors
 	WatchedBy   []banyan.PID
 	Timers      []banyan.TimerInfo
-	// Known are those of these processes that are on its node, and what they are called.
+	// Known holds the names of its parent and of the linked, monitored and monitoring processes, if they are on the
+	// same node.
 	Known []Known
-	// More is how many names, links and monitors are left out: of each 100 are listed.
+	// More is the number of names, links and monitors that were omitted. Each list holds at most 100.
 	More int
 
-	// State is what its server holds, as text; see WithState. NoState says why it is missing. Without WithState, it is
-	// the current state of a statem.Machine.
+	// State is the server's state as text; see [WithState]. NoState is the reason why it is missing. Without
+	// WithState, State is the current state of a statem.Machine.
 	State, NoState string
-	// Mailbox are the first messages that wait, by type.
+	// Mailbox lists the types of the first waiting messages.
 	Mailbox []banyan.Queued
-	// Stack is where it is in its code; empty if it is idle.
+	// Stack is the stack trace; see [WithStack]. It is empty if the process is idle.
 	Stack string
-	// NoStack says why WithCheapStack took none.
+	// NoStack is the reason why [WithCheapStack] captured no stack.
 	NoStack string
-	// Crashes are those that the node remembers of the child or the name that it is, the newest first.
+	// Crashes lists up to five recent crashes of the same supervised child or registered name, newest first.
 	Crashes []banyan.Crash
-	// Alarms are those about it.
+	// Alarms lists the active alarms about the process.
 	Alarms []sysmon.Alarm
 }
 
-// Known is a process and what people call it: its name, or its type.
+// Known pairs a process with a display name: its registered name, its label or its type.
 type Known struct {
 	PID  banyan.PID
 	Name string
 }
 
-// Called is what a process is called that this one is tied to; "" if that is not known.
+// Called returns the display name of a related process from d.Known, or "" if it is not listed.
 func (d Detail) Called(pid banyan.PID) string {
 	for _, k := range d.Known {
 		if k.PID == pid {
@@ -65,35 +66,36 @@ func (d Detail) Called(pid banyan.PID) string {
 	return ""
 }
 
-// Aspect is something about a process that costs more, or that not everybody may see.
+// Aspect selects details of a process that are expensive to collect, or may be sensitive.
 type Aspect uint8
 
-// The aspects. They can be joined with |.
+// The aspects of [View.Process]. Combine them with |.
 const (
-	// WithState asks the server for its state: the question waits in its mailbox, as other messages do.
+	// WithState requests the server's state. The request waits in its mailbox like any other message.
 	WithState Aspect = 1 << iota
-	// WithStack takes its stack, for which Go stops the world for a moment.
+	// WithStack captures the stack, which briefly stops the world.
 	WithStack
-	// WithCheapStack is WithStack if the program has few goroutines: the stop is longer for each of them. It is for
-	// those who ask again and again.
+	// WithCheapStack is like WithStack, but captures nothing if the program has many goroutines, because the pause
+	// grows with their number. Use it when polling.
 	WithCheapStack
 )
 
 // fewGoroutines take some milliseconds to print.
 const fewGoroutines = 1000
 
-// ErrNoProcess says that there is no such process, or no more.
+// ErrNoProcess is returned when a process does not exist or has exited.
 var ErrNoProcess = banyan.ErrNoProcess
 
 // errNoPID is for a pid without a node, as the zero one. To answer, no node means all of them.
 var errNoPID = fmt.Errorf("%w: the pid is empty", ErrNoProcess)
 
-// Process asks for one process. ErrNoProcess: it has ended.
+// Process returns the details of one process, including the given aspects. It returns [ErrNoProcess] if the process has
+// exited.
 func (v View) Process(ctx context.Context, pid banyan.PID, aspects Aspect) (Detail, error) {
 	return put[Detail](ctx, v, processQuery{pid, aspects, atOnce(ctx)})
 }
 
-// Find gives the process that is registered under a name on a node.
+// Find returns the process that is registered under a name on a node, or [ErrNoProcess]; "" is the queried node.
 func (v View) Find(ctx context.Context, node, name banyan.Atom) (banyan.PID, error) {
 	return put[banyan.PID](ctx, v, findQuery{node, name})
 }

@@ -14,73 +14,74 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
-// Order says which processes come first.
+// Order is a sort order for [View.Processes].
 type Order string
 
-// The orders. Equal ones come in the order of their pids.
+// The sort orders. Counts and rates sort highest first. Remaining ties are sorted by pid.
 const (
-	ByQueue    Order = "queue"    // messages that wait
-	ByIn       Order = "in"       // messages a second received
-	ByOut      Order = "out"      // messages a second sent
-	ByTurns    Order = "turns"    // messages a second handled
-	ByRestarts Order = "restarts" // of the child that it is
-	ByBytes    Order = "bytes"    // of the messages that wait
-	ByAge      Order = "age"      // the oldest first
+	ByQueue    Order = "queue"    // mailbox length
+	ByIn       Order = "in"       // messages received per second
+	ByOut      Order = "out"      // messages sent per second
+	ByTurns    Order = "turns"    // messages handled per second
+	ByRestarts Order = "restarts" // restarts by the supervisor
+	ByBytes    Order = "bytes"    // mailbox size in bytes
+	ByAge      Order = "age"      // oldest first
 	ByNewest   Order = "newest"
 	ByName     Order = "name"
-	ByGrowth   Order = "growth" // of the queue
+	ByGrowth   Order = "growth" // growth of the mailbox
 )
 
-// Orders are all of them.
+// Orders lists all sort orders.
 var Orders = []Order{ByQueue, ByIn, ByOut, ByTurns, ByRestarts, ByBytes, ByAge, ByNewest, ByName, ByGrowth}
 
-// ProcessQuery says which processes are wanted.
+// ProcessQuery selects and sorts processes for [View.Processes].
 type ProcessQuery struct {
-	Node banyan.Atom // "": of all nodes
-	Sort Order       // ByQueue if it is empty
-	// Filter is what must stand in the name, the label, the type, the pid or the status, in any case.
+	Node banyan.Atom // "" selects all nodes
+	Sort Order       // the default is ByQueue
+	// Filter selects the processes whose name, label or type contains it, or whose status equals it, ignoring case.
+	// A filter that begins with "<" also matches pids.
 	Filter string
-	// System lists those of Banyan's own packages too.
+	// System includes Banyan's own processes.
 	System bool
-	// Most is how many are listed, 50 by default and 1000 at most.
+	// Most is the maximum number of rows. The default is 50, and it is capped at 1,000.
 	Most int
-	// Window has the nodes watch for so long before they answer, MaxWindow at most. Rates, growth and restarts are then
-	// those of that time. The context must give it longer than that.
+	// Window makes the nodes measure for this long before they respond, up to [MaxWindow]. Rates, growth and
+	// restarts then cover that period. The context's deadline must allow for it.
 	Window time.Duration
 }
 
-// MaxWindow bounds ProcessQuery.Window.
+// MaxWindow is the upper limit of [ProcessQuery.Window].
 const MaxWindow = time.Minute
 
-// Process is a row about a process. Numbers that are not known are negative.
+// Process summarizes one process. Unknown numbers are negative.
 type Process struct {
 	PID    banyan.PID
-	Name   string // registered, or its place under its supervisor; may be empty
+	Name   string // its registered name, or its place under its supervisor; may be empty
 	Kind   string // the type of its state
-	Status string // idle, running, waiting (in a handler, as for an answer), suspended or stuck
+	Status string // idle, running, waiting (blocked in a handler, as for a reply), suspended or stuck
 	Parent banyan.PID
-	Queue  int   // messages that wait
-	Bytes  int64 // of them
-	Grown  int   // how many more wait than at the time that rates are measured from
-	// In, Out and Turns are messages a second: received, sent and handled. Received and Handled are all since
-	// its start.
+	Queue  int   // messages in its mailbox
+	Bytes  int64 // size of those messages
+	Grown  int   // growth of Queue during the period over which rates are measured
+	// In, Out and Turns are the messages received, sent and handled per second. Received and Handled are totals
+	// since the process started.
 	In, Out, Turns    float64
 	Received, Handled int64
 	Restarts          int64
-	Started           time.Time // zero: not known
+	Started           time.Time // zero if unknown
 	System            bool
 }
 
-// Processes is an answer.
+// Processes is the result of [View.Processes].
 type Processes struct {
 	Rows []Process
-	// Matching is how many processes fit the query, All how many there are.
+	// Matching is the number of processes that match the query, and All the total number.
 	Matching, All int
-	// Silent are the nodes that did not answer.
+	// Silent lists the nodes that did not respond.
 	Silent []Failure
 }
 
-// Processes lists the processes that come first in some order, of one node or of all.
+// Processes returns the first processes that match q, in the order q.Sort, from one node or from all.
 func (v View) Processes(ctx context.Context, q ProcessQuery) (Processes, error) {
 	q.Sort, q.Most = cmp.Or(q.Sort, ByQueue), min(cmp.Or(max(q.Most, 0), 50), 1000)
 	return put[Processes](ctx, v, processesQuery{q.Node, q.Sort, q.Filter, q.System, q.Most, q.Window, atOnce(ctx)})

@@ -13,39 +13,40 @@ import (
 	"github.com/banyan-go/banyan/introspect/internal/profile"
 )
 
-// Profile is what the processors of a node were busy with for a while, by process. It is of samples, a hundred a
-// second: what took little may be missing.
+// Profile is a CPU profile of a node, grouped by process. It is sampled 100 times per second, so brief work may be
+// missing.
 type Profile struct {
 	Node       banyan.Atom
 	Began      time.Time
-	Took, Busy time.Duration // Busy is the time of all processors together
+	Took, Busy time.Duration // the duration of the profile, and the total CPU time used
 	Rows       []ProfileRow  // the busiest first
 	LeftOut    int
 }
 
-// ProfileRow is what one process took, or those of one type together that do not stand out.
+// ProfileRow is the CPU time of one process, or the sum for the less busy processes of one type.
 type ProfileRow struct {
-	// Process is its name, or its pid; empty for several. Kind is their type; empty for all that is no process, as
-	// Go's garbage collector.
+	// Process is the name or pid of the process, or empty for a sum. Kind is the process type. It is empty for work
+	// outside any process, such as garbage collection.
 	Process, Kind string
 	Busy          time.Duration
-	// Functions are those that were busy themselves, the first few.
+	// Functions lists the top few functions by their own CPU time, excluding callees.
 	Functions []ProfileFunction
 }
 
-// ProfileFunction is a function of the program.
+// ProfileFunction is the CPU time of one function.
 type ProfileFunction struct {
 	Name string
 	Busy time.Duration
 }
 
-// ErrProfiled says that another profile is being taken.
+// ErrProfiled is returned by [View.Profile] when another CPU profile is running on the node.
 var ErrProfiled = errors.New("another profile is already running on the node")
 
 // maxProfile bounds how long a profile takes.
 const maxProfile = 30 * time.Second
 
-// Profile looks for a while what a node's processors do. ctx must give it longer than that.
+// Profile records a CPU profile of a node; "" is the queried node. It blocks for length, which is clamped to between
+// 100 ms and 30 s. The deadline of ctx must allow for that.
 func (v View) Profile(ctx context.Context, node banyan.Atom, length time.Duration) (Profile, error) {
 	return put[Profile](ctx, v, profileQuery{node, min(max(length, 100*time.Millisecond), maxProfile)})
 }

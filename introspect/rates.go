@@ -48,8 +48,8 @@ const (
 	firstBase = 250 * time.Millisecond // the first one to ask waits that long
 )
 
-// AtOnce makes the questions that are asked with ctx not wait for rates. If nobody has asked lately, rates are then
-// unknown; the next question has them.
+// AtOnce returns a context whose queries do not wait to measure rates. Without a recent earlier query, the rates are
+// then unknown, and the next query has them.
 func AtOnce(ctx context.Context) context.Context { return context.WithValue(ctx, atOnceKey{}, true) }
 
 type atOnceKey struct{}

@@ -11,32 +11,33 @@ import (
 	"github.com/banyan-go/banyan/route"
 )
 
-// Router is a router of package route: it chooses who gets a message. The counts are since it was made.
+// Router describes a router of package route, which chooses a target for each message. Its counters start when the
+// router is created.
 type Router struct {
 	Node     banyan.Atom
-	Name     string // "": it has none
+	Name     string // empty if it has none
 	Kind     string // the type of the servers
 	Policy   string
-	On       []Share // the targets that get messages
-	Ejected  int     // targets that fail, and get nothing for now
-	Away     int     // targets on nodes that drain or are lost
-	Out      int     // messages on their way
+	On       []Share // targets that receive messages, by node
+	Ejected  int     // targets that are temporarily excluded because they fail
+	Away     int     // targets on nodes that are draining or lost
+	Out      int     // messages in flight
 	Sent     int64
 	Answered int64
-	Failed   int64 // the target was not there, full, or died
-	Silent   int64 // no answer in time
-	GivenUp  int64 // the caller lost interest, or another target was faster
+	Failed   int64 // the target did not exist, had a full mailbox, or exited
+	Silent   int64 // no reply in time
+	GivenUp  int64 // the caller canceled, or another target replied first
 	Retried  int64
 	Hedged   int64
 }
 
-// Targets is how many get messages.
+// Targets returns the number of targets that receive messages.
 func (r Router) Targets() int { return total(r.On) }
 
-// Lost is how many messages did not reach their target, or had no answer in time.
+// Lost returns the number of messages that did not reach their target, or got no reply in time.
 func (r Router) Lost() int64 { return r.Failed + r.Silent }
 
-// Routers is an answer, the most used ones first.
+// Routers is the result of [View.Routers], sorted by messages sent, highest first.
 type Routers struct {
 	Rows    []Router
 	LeftOut int
@@ -45,7 +46,7 @@ type Routers struct {
 
 const maxRouters = 200
 
-// Routers lists the routers of a node, or of all if it is "".
+// Routers returns the routers of a node, or of all nodes if node is "".
 func (v View) Routers(ctx context.Context, node banyan.Atom) (Routers, error) {
 	return put[Routers](ctx, v, routersQuery{node})
 }

@@ -10,31 +10,36 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Storage answers what only programs with a database can. Package introspect/storage has the one for packages db and
-// place; it is apart, so that a program without a database need not carry one.
+// Storage queries the database and placed processes. Package introspect/storage implements it for packages db and
+// place. The implementation is separate so that programs without a database need not link one.
+//
+// In each method, node is the node to query, and "" is the local node.
 type Storage interface {
-	// Database is the database as a node sees it; "" is the own one.
+	// Database returns the status of the database, as node sees it.
 	Database(ctx context.Context, node banyan.Atom) (Database, error)
-	// Placements are the processes of which the cluster has one.
+	// Placements returns the singletons: the processes that run once in the cluster.
 	Placements(ctx context.Context, node banyan.Atom) ([]Placement, error)
-	// Candidates are the nodes that may run a placed process, and why others may not.
+	// Candidates reports which nodes may run a placed process, and why the others may not.
 	Candidates(ctx context.Context, node banyan.Atom, process string) ([]Candidate, error)
-	// Move has a node run a placed process, and waits until it does.
+	// Move moves a placed process to the node to, and waits until it runs there.
 	Move(ctx context.Context, node banyan.Atom, process string, to banyan.Atom) error
-	// Rows are the rows of a table from a key on, most of them at most. next is the key that follows; empty: there is
-	// none.
+	// Rows returns rows of a table, starting at the key from. most limits their number. next is the key of the
+	// following row, or empty if there is none.
 	Rows(ctx context.Context, node banyan.Atom, table, from string, most int) (rows []Row, next string, err error)
-	// Unsafe says why a node may not be restarted now: which data would have no majority. Empty: it may.
+	// Unsafe returns the reasons why node should not be restarted now, such as data that would lose its quorum. It
+	// returns none if a restart is safe.
 	Unsafe(ctx context.Context, node banyan.Atom) ([]string, error)
 }
 
-// ReplicaStorage is what a Storage may be besides.
+// ReplicaStorage is an optional interface of a [Storage]. It reports on replicas without needing a quorum.
 type ReplicaStorage interface {
-	// Replicas is Database without the tables. The node answers by itself, at once, also without a majority.
+	// Replicas is like Storage.Database, but omits the tables. The node responds immediately from local state, even
+	// without a quorum.
 	Replicas(ctx context.Context, node banyan.Atom) (Database, error)
 }
 
-// Replicas asks for the nodes and groups of a database in the quickest way that s has.
+// Replicas returns the nodes and replica groups of the database. It uses [ReplicaStorage] if s implements it, and
+// s.Database otherwise.
 func Replicas(ctx context.Context, s Storage, node banyan.Atom) (Database, error) {
 	if r, ok := s.(ReplicaStorage); ok {
 		return r.Replicas(ctx, node)
@@ -48,8 +53,9 @@ const (
 	leaderPoll = 50 * time.Millisecond
 )
 
-// SettledReplicas is Replicas, but waits up to 0.6 s for leaders, as a transaction does. A replica forgets its leader
-// when their link ends, and knows it again with the first heartbeat over the next link, or after an election.
+// SettledReplicas is like [Replicas], but waits up to 0.6 s for groups to have a leader, as a transaction does. A
+// replica forgets its leader when their connection closes, and learns it again from the first heartbeat on the next
+// connection, or from an election.
 func SettledReplicas(ctx context.Context, s Storage, node banyan.Atom) (Database, error) {
 	leaderless := func(g DatabaseGroup) bool { return g.Leader == "" && g.Refused == "" && g.Alive*2 > len(g.Voters) }
 	for began := time.Now(); ; {
@@ -64,34 +70,34 @@ func SettledReplicas(ctx context.Context, s Storage, node banyan.Atom) (Database
 	}
 }
 
-// Database is a replicated database.
+// Database describes the status of the replicated database.
 type Database struct {
 	Nodes  []DatabaseNode
 	Groups []DatabaseGroup
 	Tables []DatabaseTable
-	// NoTables says why the tables are not known; empty if they are.
+	// NoTables is the reason why the tables could not be listed, or empty.
 	NoTables string
 }
 
-// DatabaseNode is a node of it.
+// DatabaseNode describes a node of the database.
 type DatabaseNode struct {
 	Name          banyan.Atom
 	State         string
 	Silent        time.Duration
-	Leads, Stores int // groups that it leads, and has a replica of, as far as the node that was asked knows
+	Leads, Stores int // groups that it leads, and has a replica of, as far as the queried node knows
 }
 
-// DatabaseGroup is a group of replicas, which agree by majority.
+// DatabaseGroup describes a group of replicas, which commit by majority.
 type DatabaseGroup struct {
 	Number    uint64
-	Leader    banyan.Atom // "": nobody leads, and nothing can be written
+	Leader    banyan.Atom // empty if there is no leader, in which case nothing can be written
 	Voters    []banyan.Atom
 	Learners  int // replicas that do not vote
-	Alive     int // of the voters
+	Alive     int // voters that are alive
 	Storage   string
-	Missing   int    // replicas that there should be
-	Behind    uint64 // entries that this replica has yet to carry out
-	Refused   string // why the replica does not run
+	Missing   int    // replicas that the group lacks
+	Behind    uint64 // committed entries that this replica has not applied yet
+	Refused   string // why the replica is not running
 	Committed uint64
 	// AtRisk is how many of the voters that are alive are reached only through a relay, or could not reconnect. It is
 	// set only in a node's view of itself.
@@ -116,7 +122,7 @@ func (g DatabaseGroup) Usable() bool {
 	return g.Refused == "" && g.Leader != "" && g.Alive*2 > len(g.Voters)
 }
 
-// Trouble says what is wrong with a group; empty if nothing is.
+// Trouble returns a description of the group's most serious problem, or "" if it has none.
 func (g DatabaseGroup) Trouble() string {
 	switch {
 	case g.Refused != "":
@@ -131,54 +137,55 @@ func (g DatabaseGroup) Trouble() string {
 	return ""
 }
 
-// DatabaseTable is a table of it.
+// DatabaseTable describes a table of the database.
 type DatabaseTable struct {
 	Name, Key, Value, Storage string
 	Copies, Present           int
-	Lost                      int // parts whose rows were lost, of a table in memory
+	Lost                      int // parts of an in-memory table whose rows were lost
 }
 
-// Row is one of a table, as JSON.
+// Row is a table row, with its key and value as JSON.
 type Row struct{ Key, Value string }
 
-// Candidate is a node as a place for a process.
+// Candidate reports whether a node can run a placed process.
 type Candidate struct {
 	Node       banyan.Atom
-	Here, Fits bool
-	Why        string // it does not fit
+	Here, Fits bool   // whether the process runs on the node, and whether it may
+	Why        string // the reason if Fits is false
 }
 
-// Placement is a process of which the cluster has one.
+// Placement describes where a singleton runs.
 type Placement struct {
 	Name string
-	Node banyan.Atom   // "": nobody has it
-	Next []banyan.Atom // who would start it, the first one first
+	Node banyan.Atom   // empty if no node has it
+	Next []banyan.Atom // the nodes that would start it, in order of preference
 }
 
-// EntityStorage is what a Storage may be besides: it tells of entities, of which package place has one for every key.
+// EntityStorage is an optional interface of a [Storage]. It reports on the entities of package place.
 type EntityStorage interface {
-	// Entities are those of one node; "" is the own one. hottest is how many of the busiest keys of each kind are
-	// looked for. Without any it costs next to nothing.
+	// Entities returns statistics for each entity kind on a node; "" is the local node. hottest is the number of
+	// busiest keys to find for each kind. With 0, the call is very cheap.
 	Entities(ctx context.Context, node banyan.Atom, hottest int) ([]EntityKind, error)
-	// AllEntities are those of all nodes, as far as they answer a node.
+	// AllEntities is like Entities, but node collects the statistics of all nodes. It also returns the nodes that
+	// did not respond.
 	AllEntities(ctx context.Context, node banyan.Atom, hottest int) ([]EntityKind, []Failure, error)
 }
 
-// EntityKind is how the entities of one kind are on one node. Starts, Failed and Moves count from the node's start.
+// EntityKind holds the statistics of one entity kind on one node. Starts, Failed and Moves count from the node's start.
 type EntityKind struct {
 	Name    string
 	Node    banyan.Atom
-	Shards  int // parts of the keys that are here
+	Shards  int // shards that the node holds
 	Awake   int
-	Starts  uint64 // how often one was started, or woken
-	Failed  uint64 // how often one could not be started
+	Starts  uint64 // times that an entity was started or woken
+	Failed  uint64 // times that an entity failed to start
 	Moves   uint64 // shards that came from other nodes
 	Hottest []HotEntity
 }
 
-// HotEntity is an entity that gets many messages.
+// HotEntity describes an entity that receives many messages.
 type HotEntity struct {
 	Key   string
-	Rate  float64 // messages in a second
-	Queue int     // that wait
+	Rate  float64 // messages per second
+	Queue int     // messages in its mailbox
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
-// Table is a table of package ets, inside one node.
+// Table describes an ets table, which is local to one node.
 type Table struct {
 	Node banyan.Atom
 	ets.Stats
 }
 
-// Tables is an answer.
+// Tables is the result of [View.Tables].
 type Tables struct {
 	Rows    []Table
 	LeftOut int
@@ -26,8 +26,8 @@ type Tables struct {
 
 const maxTables = 500
 
-// Tables lists the tables of a node, or of all if it is "", the largest first. Their rows package ets gives:
-// see ets.Inspect.
+// Tables returns the ets tables of a node, or of all nodes if node is "", largest first. To read their rows, use
+// [ets.Inspect].
 func (v View) Tables(ctx context.Context, node banyan.Atom) (Tables, error) {
 	return put[Tables](ctx, v, tablesQuery{node})
 }

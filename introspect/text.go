@@ -22,8 +22,8 @@ const (
 	maxDeep   = 12
 )
 
-// Text prints a state, as banyan.Inspect gives it, for people: a line for each field, short lists and maps in
-// one line. What is more than 32 kB is left out.
+// Text formats a state from [banyan.Inspect] for display, with one line for each field, and short lists and maps on a
+// single line. The result is truncated after 32 KiB.
 func Text(state any) string {
 	p := printer{}
 	p.value(state, 0)

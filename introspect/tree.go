@@ -14,34 +14,34 @@ import (
 	"github.com/banyan-go/banyan/supervisor"
 )
 
-// Tree is what one node's supervisors keep running.
+// Tree holds the supervision trees of one node.
 type Tree struct {
 	Node     banyan.Atom
 	Branches []Branch // parents before their children
-	// Others is how many processes belong to no supervisor of this node.
+	// Others is the number of processes that belong to no supervisor of this node.
 	Others int
-	// LeftOut is how many supervisors are not shown with their children.
+	// LeftOut is the number of supervisors whose children are not shown.
 	LeftOut int
-	// Own is where the trees of Banyan's own packages begin: those of the program come first.
+	// Own is the index in Branches at which Banyan's own trees begin. The program's trees come first.
 	Own    int
-	Silent string // why the node did not answer; empty if it did
+	Silent string // why the node did not respond; empty if it did
 }
 
-// Branch is a supervisor or a child. Its children follow, one deeper.
+// Branch is a supervisor or a child in a [Tree]. A supervisor's children follow it, with a Depth that is one greater.
 type Branch struct {
 	Depth int
 	Name  string
 	Kind  string
-	PID   banyan.PID // zero: it does not run
-	// Status is that of the process, or restarting, or stopped.
+	PID   banyan.PID // zero if it is not running
+	// Status is a [Process.Status], or "restarting" or "stopped".
 	Status   string
 	Queue    int
-	Turns    float64 // messages a second; negative: not known
-	Restarts int64   // of this child, in all
+	Turns    float64 // messages handled per second; negative if unknown
+	Restarts int64   // total restarts of this child
 	Started  time.Time
-	Rule     string // permanent, transient or temporary; empty: not known
+	Rule     string // permanent, transient or temporary; empty if unknown
 
-	// Of a supervisor:
+	// The remaining fields are set only for a supervisor.
 	Supervisor        bool
 	Strategy          string
 	Recent, Intensity int // restarts in the current period, and how many are allowed
@@ -61,7 +61,7 @@ const (
 var supervising = map[string]string{"*supervisor.Server": "supervisor", "*route.PoolServer": "pool",
 	"*place.agentServer": "distributed trees", "*place.keeper": "local children", "*roster.agent": "roster"}
 
-// Trees asks for the supervision trees of a node, or of all if it is "".
+// Trees returns the supervision trees of a node, or of all nodes if node is "".
 func (v View) Trees(ctx context.Context, node banyan.Atom) ([]Tree, error) {
 	return put[[]Tree](ctx, v, treeQuery{node})
 }

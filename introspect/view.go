@@ -13,7 +13,8 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// View looks at a cluster through one of its nodes.
+// View queries a cluster through one of its nodes, the queried node. Create one with [Through]; the zero value is not
+// usable.
 type View struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
@@ -22,8 +23,8 @@ type View struct {
 	next *atomic.Int32 // and the one that is asked first
 }
 
-// Through is the view that a node has, the first of them that is reached; without any it is the own one. None
-// is looked for before it is asked.
+// Through returns a View that sends its queries to the first of nodes that is reachable, and keeps using that node
+// while it responds. Without arguments, it uses the local node. Through does not connect to any node.
 func Through(nodes ...banyan.Atom) View {
 	if len(nodes) == 0 {
 		nodes = []banyan.Atom{""}
@@ -31,7 +32,7 @@ func Through(nodes ...banyan.Atom) View {
 	return View{via: nodes, last: new(atomic.Int32), next: new(atomic.Int32)}
 }
 
-// Via is the node that is asked: the one that answered last. "" is the own one.
+// Via returns the queried node: the one that responded last, or initially the first. "" is the local node.
 func (v View) Via() banyan.Atom { return v.via[v.last.Load()] }
 
 // lasting is a question whose answer takes its time.
@@ -65,19 +66,19 @@ func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q)
 	return r, err
 }
 
-// Patience is how long one node may take to answer when several are asked.
+// Patience is the timeout for each node in a query of several nodes.
 const Patience = time.Second
 
-// Failure is a node, or a part of it, that gave no answer.
+// Failure identifies a node, or a part of one, that did not respond, and gives the reason.
 type Failure struct {
 	Node banyan.Atom
 	Why  string
 }
 
-// ErrCannotTell says that a node's program lacks this package, or that it is too old to know the question.
+// ErrCannotTell is returned when a node's program does not import this package, or is too old to support the query.
 var ErrCannotTell = errors.New("unsupported request: the node does not import package introspect, or runs an older build")
 
-// ErrBusy says that a node answers too many questions at once.
+// ErrBusy is returned when a node is already handling too many queries.
 var ErrBusy = errors.New("too many concurrent introspection requests")
 
 // ask puts a question to a node, and starts who answers there if need be.

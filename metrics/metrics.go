@@ -26,20 +26,21 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Options change what is shown. The zero value will do.
+// Options configures which metrics are exported. The zero value is valid.
 type Options struct {
-	// Storage shows the database, see package introspect/storage.
+	// Storage, if set, adds the metrics of the database. See package introspect/storage.
 	Storage introspect.Storage
 }
 
-// Handler serves the node's metrics, and those of Go's runtime and of the process.
+// Handler returns a handler that serves the node's metrics in the Prometheus format, together with those of the Go
+// runtime and the OS process. It serves at most four scrapes at a time.
 func Handler(node *banyan.Node, o Options) http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(Collector(node, o), collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4})
 }
 
-// Collector is for a registry of one's own.
+// Collector returns a collector of the node's metrics, to register with an existing Prometheus registry.
 func Collector(node *banyan.Node, o Options) prometheus.Collector {
 	latency.Of(node).Enable()
 	return &collector{node: node, opts: o}
@@ -53,7 +54,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("banyan_"+name, help, labels, nil)
 }
 
-// Names are the names of all metrics that a node may have.
+// Names returns the names of all metrics that a node can export.
 func Names() []string { return slices.Clone(names) }
 
 // The metrics. A test compares them with the dashboard and the rules in deploy/.

@@ -15,29 +15,30 @@ import (
 	"github.com/banyan-go/banyan/internal/proxy"
 )
 
-// Role says what somebody may do.
+// Role is a user's level of access.
 type Role uint8
 
-// The roles. Each may do what those before it may.
+// The roles, in increasing order. Each includes the permissions of those before it.
 const (
+	// Nobody has no access.
 	Nobody Role = iota
 	// Viewer sees nodes, processes and their counters.
 	Viewer
-	// Inspector sees what processes and tables hold, logs and profiles, too.
+	// Inspector also sees process state, table contents, logs and profiles.
 	Inspector
-	// Operator ends, suspends and resumes processes, drains nodes, and moves placed processes. It also sees the
-	// stored state of entities and the values of workflow runs, pauses and resumes job types, and retries and discards
-	// dead letters.
+	// Operator stops, suspends and resumes processes, drains nodes, and moves placed processes. It also sees the
+	// stored state of entities and the values of workflow runs, pauses and resumes job types, and retries and
+	// discards dead letters.
 	Operator
 )
 
-// String is its name.
+// String returns the name of the role, such as "viewer".
 func (r Role) String() string {
 	return [...]string{"nobody", "viewer", "inspector", "operator"}[min(r, Operator)]
 }
 
-// User is somebody who may look from other machines. They give Secret on a page, or as "Authorization: Bearer
-// SECRET".
+// User is an account that can access the observer from any machine. The user enters Secret on the login page, or sends
+// it in the header "Authorization: Bearer SECRET".
 type User struct {
 	Name   string
 	Secret string // at least 16 characters

@@ -29,7 +29,8 @@
 //
 // # Concurrency
 //
-// All functions are safe for concurrent use. Server.Close cancels all requests and waits for them to return.
+// All functions are safe for concurrent use. [Server.Close] cancels all requests, and waits up to a second for them to
+// return.
 //
 // # Costs
 //

@@ -19,38 +19,43 @@ import (
 	"github.com/banyan-go/banyan/introspect"
 )
 
-// Options change what an Observer shows, and to whom. The zero value will do.
+// Options configures an [Observer]. The zero value gives local requests the [Viewer] role, and refuses all others.
 type Options struct {
-	// Title is what the pages are called, the node's name by default.
+	// Title is the title of the pages. The default is the node's name.
 	Title string
-	// Prefix is the path below which the pages are, as "/observer"; "" is the root.
+	// Prefix is the URL path under which the pages are served, such as "/observer". The default is the root.
 	Prefix string
-	// Through are the nodes that are asked, the first one that answers. The own one by default.
+	// Through lists the nodes to query. The first that responds is used. The default is the local node.
 	Through []banyan.Atom
 	// Storage shows the rows of database tables, placed processes, entities, jobs and workflows: see package
 	// introspect/storage. The status and the list of tables of a database are shown without it.
 	Storage introspect.Storage
-	// Local is what may do who comes from this machine while there are no Users: Viewer by default.
+	// Local is the role of requests from this machine when neither Users nor Authenticate is set. The default is
+	// [Viewer].
 	Local Role
-	// Users may come from anywhere. With any, nobody comes in without a secret.
+	// Users lists the accounts that may connect, from any machine. If there are any, local requests need a secret
+	// too.
 	Users []User
-	// Authenticate decides instead of Users who somebody is. Nobody is refused.
+	// Authenticate, if set, identifies the user of each request, and Users is ignored. Return [Nobody] to refuse a
+	// request.
 	Authenticate func(*http.Request) (name string, role Role)
-	// Sheets are pages of the program's own.
+	// Sheets are custom pages to add to the observer.
 	Sheets []Sheet
 }
 
-// Sheet is a page of the program's own, beside the observer's.
+// Sheet is a custom page that is served alongside the built-in ones.
 type Sheet struct {
-	// Path is its address, one word. Title stands in the menu.
+	// Path is the page's URL path, a single word. Title is its label in the menu.
 	Path, Title string
-	// Show makes its content. It is called again twice a second while somebody looks.
+	// Show renders the content of the page. It is called twice a second while the page is open.
 	Show func(ctx context.Context) (template.HTML, error)
-	// Act does what its forms ask for, which are sent to the page itself. It needs an Operator, and is logged.
+	// Act, if set, handles forms that are posted to the page's own URL. form returns the value of a field, and said
+	// is the response for a client that asks for text/plain. Act requires the [Operator] role, and each call is
+	// logged.
 	Act func(ctx context.Context, form func(name string) string) (said string, err error)
 }
 
-// Observer is the handler of the pages.
+// Observer is an [http.Handler] that serves the web UI.
 type Observer struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
@@ -71,7 +76,7 @@ type Observer struct {
 	featureCache featureCache
 }
 
-// New makes the handler for a server of one's own.
+// New returns an Observer to mount in an existing HTTP server. To serve it on its own listener, use [Start].
 func New(node *banyan.Node, o Options) *Observer { return newObserver(node, o, optionRemedies) }
 
 func newObserver(node *banyan.Node, o Options, r remedies) *Observer {
@@ -100,7 +105,7 @@ func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.StripPrefix(o.opts.Prefix, o.mux).ServeHTTP(w, r)
 }
 
-// Server is an observer with a server of its own.
+// Server is an HTTP server for an [Observer]. [Start] creates one.
 type Server struct {
 	http   *http.Server
 	url    string
@@ -110,11 +115,13 @@ type Server struct {
 	err    error // of serving, before done is closed
 }
 
-// ErrOpen says that an observer would show the cluster to everybody.
+// ErrOpen is returned by [Start] when other machines could reach the address, and neither [Options.Users] nor
+// [Options.Authenticate] is set.
 var ErrOpen = errors.New("the address is reachable from other machines, and no users are configured: set Options.Users or Options.Authenticate, or listen on 127.0.0.1")
 
-// Start serves the pages at an address until the node stops, or Close. ErrOpen: others could reach it without
-// a secret.
+// Start listens on the TCP address addr, and serves an Observer in the background until the node stops or
+// [Server.Close] is called. It returns [ErrOpen] if addr is not a loopback address and no authentication is configured,
+// and an error if a user's secret is too short.
 func Start(node *banyan.Node, addr string, o Options) (*Server, error) {
 	return start(node, addr, o, optionRemedies)
 }
@@ -145,10 +152,11 @@ func start(node *banyan.Node, addr string, o Options, r remedies) (*Server, erro
 	return s, nil
 }
 
-// URL is the address of the pages.
+// URL returns the base URL of the pages, such as "http://127.0.0.1:4040/".
 func (s *Server) URL() string { return s.url }
 
-// Close ends all requests and waits for them.
+// Close stops the server. It cancels all requests, waits up to a second for them to return, and then closes their
+// connections. It can be called more than once.
 func (s *Server) Close() (err error) {
 	s.once.Do(func() {
 		s.cancel()

@@ -24,7 +24,7 @@ func NewPresence[M any](name string) *Presence[M] {
 	return &Presence[M]{name}
 }
 
-// Member is one call of [Presence.Join] that has not left yet.
+// Member is a participant in a topic. Each call of [Presence.Join] adds one.
 type Member[M any] struct {
 	// ID is what was passed to Join. It is not unique: a user with two browser tabs is two members.
 	ID string
@@ -107,8 +107,8 @@ func (f *Presence[M]) Watch(ctx context.Context, topic string) iter.Seq2[Snapsho
 	}
 }
 
-// Snapshot is the members of a topic at one moment. It is immutable, and all watchers on a node share its storage. The
-// zero value has no members.
+// Snapshot holds the members of a topic at one moment. It is immutable, and all watchers on a node share its storage.
+// The zero value has no members.
 type Snapshot[M any] struct{ view *view }
 
 // Len returns the number of members, in constant time.

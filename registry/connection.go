@@ -45,15 +45,16 @@ var (
 
 // Serve starts a server with the given state as the process of a connection, and gives it a key of 1 to 200 bytes of
 // UTF-8. It then calls read, which should read from the connection until that fails. ctx is that of a service.TCP or
-// HTTP handler. A connection that ends before it has the key is not read.
+// HTTP handler. If the connection ends before it has the key, read is not called.
 //
 // The connection ends when read returns, the process exits, a newer connection takes the key, the node drains, or ctx
 // is done. Its key is offline from then on. The process gets five seconds to handle its mailbox, and is then stopped;
 // messages that it has not handled are counted in the log. Serve closes conn and cancels the context of read. It
 // returns the first cause: the result of read, the reason of the exit, [ErrReplaced], or the cause of the context.
 //
-// Terminate has a second to write to conn before that is closed. If read is still running, or a newer connection waits,
-// read and the handlers share that second. A process that has not exited after ten seconds is killed.
+// The state's Terminate method has one second to write to conn before conn is closed. If read is still running, or a
+// newer connection waits, read and the handlers share that second. A process that has not exited after ten seconds is
+// killed.
 //
 // conn may be nil if canceling the context of read closes the connection.
 func (r *Registry[S]) Serve(ctx context.Context, key string, conn io.Closer, state S,

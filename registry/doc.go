@@ -2,13 +2,46 @@
 
 // Package registry runs a process for each connection of a service, and finds it by key from any node.
 //
-//	var sockets = registry.New[*Socket]("socket") // pass it to service.Main
+// # Serve a connection
 //
-//	// In the handler of a TCP connection or a WebSocket:
-//	err := sockets.Serve(ctx, deviceID, conn, &Socket{conn}, readFrames)
+// Declare a registry with the state type of its processes, and pass it to service.Main:
 //
-//	// On any node:
-//	reply, err := banyan.Call(ctx, sockets.Of(deviceID), Command{"reboot"})
+//	type Socket struct{ conn net.Conn }
+//
+//	var sockets = registry.New[*Socket]("socket")
+//
+//	func main() { service.Main("devices", sockets, service.TCP(serve)) }
+//
+// In the handler of a TCP connection or a WebSocket, call [Registry.Serve] with the key and a function that reads:
+//
+//	func serve(ctx context.Context, conn net.Conn) {
+//		lines := bufio.NewScanner(conn)
+//		if !lines.Scan() {
+//			return
+//		}
+//		id := lines.Text() // a real service would authenticate it, and set deadlines
+//		err := sockets.Serve(ctx, id, conn, &Socket{conn}, func(context.Context, banyan.Ref[*Socket]) error {
+//			for lines.Scan() {
+//				log.Printf("%s sent %q", id, lines.Text())
+//			}
+//			return lines.Err()
+//		})
+//		log.Printf("%s disconnected: %v", id, err)
+//	}
+//
+// # Send it a message
+//
+// The handler of a message runs in the connection's process:
+//
+//	type Command struct{ Text string }
+//
+//	func (m Command) Call(s *Socket, _ *banyan.Self) (int, error) { return fmt.Fprintln(s.conn, m.Text) }
+//
+//	func init() { banyan.RegisterCall[Command]("%socket_command") }
+//
+// Call it from any node. The error is [ErrOffline] if the key has no connection.
+//
+//	n, err := banyan.Call(ctx, sockets.Of(id), Command{Text: "reboot"})
 //
 // docs/connections.md is the guide.
 //
@@ -31,6 +64,6 @@
 //
 // A connection has two processes, and uses the goroutine of its handler. It costs a commit when it opens and when it
 // closes, a read each minute, and for each message a read and a round trip to its node. A cast that waits for a commit
-// or is of banyan.NoWait skips the round trip. All nodes are notified when a connection opens, in at most ten batches a
-// second from each.
+// or uses [banyan.NoWait] skips the round trip. All nodes are notified when a connection opens, in at most ten batches
+// a second from each.
 package registry

@@ -16,12 +16,14 @@ import (
 )
 
 var (
-	// ErrOffline is the error of a message to a key that has no connection. It comes with banyan.ErrNotDelivered, and
-	// service.Answer responds with 503. A job or other stored work that returns it waits for the connection: it is
-	// retried without limit, and logs nothing. Except for a consumer, it is retried as soon as the key connects, if the
-	// text of its error includes that of the message's. Wrap it with place.Permanent to give up instead.
+	// ErrOffline is returned for a message to a key that has no connection. The error also matches
+	// [banyan.ErrNotDelivered], and service.Answer responds with 503.
+	//
+	// A job or other stored work that returns it waits for the connection: it is retried without limit, and logs
+	// nothing. Except for a consumer, it is retried as soon as the key connects, provided that the text of its
+	// error includes the text of the original error. Wrap it with [place.Permanent] to give up instead.
 	ErrOffline = failure.ErrOffline
-	// ErrReplaced is why a connection is closed when it has lost its key to a newer one.
+	// ErrReplaced is returned by [Registry.Serve] when a newer connection has taken the key.
 	ErrReplaced = errors.New("a newer connection has taken the key")
 )
 
@@ -30,7 +32,8 @@ func init() {
 	banyan.RegisterError("registry.replaced", ErrReplaced)
 }
 
-// Registry names the processes of connections, whose state is an S. It is safe for concurrent use.
+// Registry maps keys to the processes of connections. S is the state type of those processes. It is safe for concurrent
+// use.
 type Registry[S any] struct {
 	declaration
 	keys directory
@@ -40,19 +43,19 @@ type declaration = place.Placed
 
 // New declares a registry. Pass it to service.Main on all nodes.
 //
-// It keeps its keys in a kind of entities with the given name, which therefore must not change. opts are for that kind,
-// such as place.Shards and place.Role.
+// The registry stores its keys in an entity kind with the given name, so the name must not change. opts configure that
+// kind, for example [place.Shards] and [place.Role].
 func New[S any](name string, opts ...place.Option) *Registry[S] {
 	own := []place.Option{place.Transactional(), place.Idle(entryIdle), place.ExpireAfter(entryLifetime)}
 	entries := place.Entities(name, newEntry, slices.Concat(opts, own)...)
 	return &Registry[S]{place.Bundle(entries), directory{name, entries}}
 }
 
-// Of returns the process of a key's connection, as a destination for banyan.Call and banyan.Cast. Without one, they
-// fail with [ErrOffline]. A cast may not report that if it waits for the commit of its sender, is of banyan.NoWait, or
-// gets no answer from the node within 250 ms.
+// Of returns the process of a key's connection, as a destination for [banyan.Call] and [banyan.Cast]. If the key has no
+// connection, they fail with [ErrOffline]. A cast may not report that if it waits for the commit of its sender, uses
+// [banyan.NoWait], or gets no answer from the node within 250 ms.
 //
-// Resolve returns the process that holds the key and is open at that moment.
+// The destination's Resolve method returns the process whose connection holds the key and is open at that moment.
 func (r *Registry[S]) Of(key string) banyan.Dest[S] { return destination[S]{r.keys, key} }
 
 // destination is a banyan.Via, so that a message follows a connection that is replaced while it is on its way.

@@ -2,17 +2,40 @@
 
 // Package roster runs a changing set of named processes, spread over the nodes of a cluster. It needs no database.
 //
-//	var probes = roster.New("probes", newProbe) // newProbe gets a key and its arguments
+// # Declare a roster
 //
-//	tree := supervisor.New("top", supervisor.OneForOne, probes.Spec()) // on every node
+// The constructor receives a key and its arguments, and returns the state of the key's process:
 //
-//	err := probes.Add(ctx, "shop", Check{URL: "https://shop.example"}) // on any node
-//	up, err := banyan.Call(ctx, probes.Of("shop"), IsUp{})
-//	err = probes.Remove(ctx, "shop")
+//	type Source struct{ URL string } // the arguments of a key
+//	type Feed struct{ Source }       // the state of its process
+//
+//	func newFeed(_ context.Context, _ *banyan.Self, key string, source Source) (*Feed, error) {
+//		return &Feed{source}, nil
+//	}
+//
+//	var feeds = roster.New("feeds", newFeed)
+//
+//	type GetURL struct{}
+//
+//	func (GetURL) Call(f *Feed, _ *banyan.Self) (string, error) { return f.URL, nil }
+//
+//	func init() { banyan.RegisterCall[GetURL]("%get_url") }
+//
+// On every node, add the roster to a supervision tree, and run the tree with package app:
+//
+//	tree := supervisor.New("top", supervisor.OneForOne, feeds.Spec())
+//
+// # Add, call and remove keys
+//
+// Any node can do all three. ctx must carry the node: see [banyan.Node.Context].
+//
+//	err := feeds.Add(ctx, "weather", Source{URL: "https://weather.example/feed"})
+//	url, err := banyan.Call(ctx, feeds.Of("weather"), GetURL{})
+//	err = feeds.Remove(ctx, "weather")
 //
 // Each key runs on one node, which restarts it when it exits. The keys of a node that dies start on the others. A node
-// that joins gets its share, and no other key moves. A node that drains hands its keys over. A process begins with a
-// new state at each start.
+// that joins gets its share, and no other key moves. A node that drains hands its keys over. A process has a new state
+// after each start.
 //
 // # A key can run twice
 //

@@ -16,9 +16,9 @@ import (
 )
 
 var (
-	// ErrExists is returned by Add for a key that is in the roster.
+	// ErrExists is returned by [Roster.Add] for a key that is already in the roster.
 	ErrExists = errors.New("the key is already in the roster")
-	// ErrNotFound is returned by Remove, and by calls and casts, for a key that is not in the roster.
+	// ErrNotFound is returned by [Roster.Remove], and by calls and casts, for a key that is not in the roster.
 	ErrNotFound = errors.New("the key is not in the roster")
 )
 
@@ -32,10 +32,10 @@ func init() {
 type Roster[S, A any] struct{ d declaration }
 
 // New declares a roster. All nodes must use the same name for it. start is the constructor of a key's process. It runs
-// at each start, restart and move, and has 30 seconds unless banyan.StartTimeout says otherwise.
+// at each start, restart and move, and has 30 seconds unless [banyan.StartTimeout] sets another limit.
 //
-// The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade.
-// The options apply to each process, and may be supervisor.Backoff, supervisor.Shutdown and supervisor.With.
+// The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade. The
+// options apply to each process, and may be [supervisor.Backoff], [supervisor.Shutdown] and [supervisor.With].
 func New[S, A any](
 	name string,
 	start func(ctx context.Context, self *banyan.Self, key string, args A) (S, error),
@@ -74,7 +74,7 @@ func (r *Roster[S, A]) decode(data []byte) (args A, err error) {
 func (r *Roster[S, A]) Spec() supervisor.Spec { return r.d.spec() }
 
 // Add adds a key, and returns when all reachable nodes have it. It does not wait for the constructor. It returns
-// [ErrExists] for a duplicate, also if two nodes add the key at the same time. After a timeout the key may have been
+// [ErrExists] for a duplicate, even if two nodes add the key at the same time. After a timeout the key may have been
 // added.
 func (r *Roster[S, A]) Add(ctx context.Context, key string, args A) error {
 	if err := r.d.add(ctx, key, reflect.ValueOf(&args).Elem()); err != nil {
@@ -95,7 +95,7 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 // Sync makes the roster equal to the result of load. It adds and removes keys, and restarts the processes whose
 // arguments have changed. If load fails, or its result is invalid, nothing changes.
 //
-// Use it if a table or a file says which keys should run. Call it on every node: at the start, after each change of
+// Use it if a table or a file defines which keys should run. Call it on every node: at the start, after each change of
 // the source, and every few minutes, in case a node has died with an outdated result. If another node changes one of
 // the same keys while load runs, Sync calls load again.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
@@ -119,8 +119,8 @@ func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map
 	return nil
 }
 
-// Of returns the destination of a key, for banyan.Call and banyan.Cast. While the process starts or moves, a call waits
-// until its deadline, and a cast for five seconds unless its context has a deadline.
+// Of returns the destination of a key, for [banyan.Call] and [banyan.Cast]. While the process starts or moves, a call
+// waits until its deadline, and a cast for five seconds unless its context has a deadline.
 func (r *Roster[S, A]) Of(key string) banyan.Dest[S] { return dest[S]{target{r.d.name, key}} }
 
 // Entry describes a key.
@@ -129,7 +129,7 @@ type Entry[A any] struct {
 	Args A
 	// PID is zero while the process is not running.
 	PID banyan.PID
-	// Err is the last failure of a process that is not running, or says that this build cannot decode Args.
+	// Err is the last failure of a process that is not running, or reports that this build cannot decode Args.
 	Err error
 }
 

@@ -8,58 +8,58 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// Kind says what an alarm is about.
+// Kind identifies the condition that an [Alarm] reports.
 type Kind string
 
-// The kinds that a monitor raises by itself.
+// The kinds of alarms that a [Monitor] raises without additional sources.
 const (
-	LongQueue   Kind = "long queue"         // many messages wait for a process
-	LongHandler Kind = "handler is stuck"   // a process has been in one handler for long
-	Unkillable  Kind = "killed, still runs" // a process was killed, and its handler does not return
-	Crashing    Kind = "crashes repeatedly" // a child crashes again and again
-	HotProcess  Kind = "hot process"        // one process of many gets nearly all messages
-	Refused     Kind = "messages refused"   // a mailbox is full, or the node's budget
-	Dropped     Kind = "casts dropped"      // messages from other nodes were lost at a full mailbox
-	SlowNode    Kind = "slow node"          // goroutines wait long for a processor
-	Memory      Kind = "memory"             // the heap comes near Go's memory limit
-	BusyLink    Kind = "busy link"          // much waits to be written to a node
-	SilentLink  Kind = "silent link"        // a node does not show life as it has promised
-	Flapping    Kind = "link comes and goes"
+	LongQueue   Kind = "long queue"          // a mailbox holds many messages, or they wait too long
+	LongHandler Kind = "handler is stuck"    // a process has been in one handler for too long
+	Unkillable  Kind = "killed, still runs"  // a process was killed, but its handler has not returned
+	Crashing    Kind = "crashes repeatedly"  // a supervised child crashes repeatedly
+	HotProcess  Kind = "hot process"         // one process receives nearly all messages of its type
+	Refused     Kind = "messages refused"    // a mailbox is full, or the node's message budget is used up
+	Dropped     Kind = "casts dropped"       // messages from other nodes were dropped at a full mailbox
+	SlowNode    Kind = "slow node"           // goroutines wait too long for a CPU
+	Memory      Kind = "memory"              // the heap is close to Go's memory limit
+	BusyLink    Kind = "busy link"           // the send queue of a connection is large
+	SilentLink  Kind = "silent link"         // a connected node has missed its heartbeats
+	Flapping    Kind = "link comes and goes" // the connection to a node is lost repeatedly
 
 	NearIntensity Kind = "few restarts left"  // a supervisor has used four fifths of its restart intensity
-	GaveUp        Kind = "supervisor gave up" // it has reached its restart intensity, and ended with its children
-	LostMessages  Kind = "messages lost"      // many are lost with their process, or are answers that come too late
-	SlowGC        Kind = "garbage collection" // it takes much of the processors' time, or pauses the program for long
-	GoroutineLeak Kind = "goroutine leak"     // goroutines become more and more, and processes do not
+	GaveUp        Kind = "supervisor gave up" // a supervisor reached its intensity, and exited with its children
+	LostMessages  Kind = "messages lost"      // many messages are lost with their process, or are late replies
+	SlowGC        Kind = "garbage collection" // garbage collection uses much CPU time, or causes long pauses
+	GoroutineLeak Kind = "goroutine leak"     // the number of goroutines grows, but that of processes does not
 	ClockJump     Kind = "clock jump"         // the wall clock was set, or the machine was suspended
 	SourceFailed  Kind = "source failed"      // a function of AddSource panics, or does not return
 
-	LongWait Kind = "long wait for a turn" // processes have work, and wait long for the scheduler to run them
+	LongWait Kind = "long wait for a turn" // ready processes wait too long for the scheduler to run them
 )
 
-// Kinds are all of them.
+// Kinds lists the kinds of alarms that this package declares.
 var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, Dropped, SlowNode, Memory, BusyLink, SilentLink, Flapping,
 	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed, NearIntensity, LongWait}
 
-// Alarm is something that needs a look. It lasts until it is cleared.
+// Alarm is a condition that needs an operator's attention. It stays active until it is cleared.
 type Alarm struct {
 	Kind Kind
 	Node banyan.Atom
-	// On is what it is about: a process's name, its place under its supervisor or its pid, or a node. PID is
-	// set for a process that lives.
+	// On names the subject: a node, or a process by its name, its place under its supervisor or its pid. PID is set
+	// if the subject is a running process.
 	On  string
 	PID banyan.PID
-	// Text says in a sentence what is wrong, Advice what to look at first.
+	// Text describes the problem in one sentence. Advice suggests what to check first.
 	Text, Advice string
 	Since        time.Time
-	// Evidence is what was seen at that moment, as a stack; mostly empty.
+	// Evidence is diagnostic data from when the alarm was raised, such as a stack trace. It is usually empty.
 	Evidence string
 }
 
-// Immutable lets it be sent without a copy.
+// Immutable marks an Alarm as safe to send between processes without copying.
 func (Alarm) Immutable() {}
 
-// Event is something that has happened.
+// Event records an occurrence on a node, such as a crash or an alarm that was raised or cleared.
 type Event struct {
 	At   time.Time
 	Node banyan.Atom
@@ -67,33 +67,35 @@ type Event struct {
 	On   string
 	PID  banyan.PID
 	Text string
-	// Evidence is a stack, for a crash or an alarm that has one.
+	// Evidence is the stack trace of a crash or an alarm, if it has one.
 	Evidence string
 }
 
-// Immutable lets it be sent without a copy.
+// Immutable marks an Event as safe to send between processes without copying.
 func (Event) Immutable() {}
 
-// What says what kind of event it is.
+// What is the kind of an [Event].
 type What string
 
 // The kinds of events.
 const (
-	Set      What = "alarm"
-	Cleared  What = "cleared"
-	Crash    What = "crash"
-	LinkUp   What = "link up"
-	LinkDown What = "link down"
-	Action   What = "action" // somebody did something to the node by hand
+	Set      What = "alarm"     // an alarm was raised
+	Cleared  What = "cleared"   // an alarm was cleared
+	Crash    What = "crash"     // a process crashed
+	LinkUp   What = "link up"   // a node connected
+	LinkDown What = "link down" // a node disconnected
+	Action   What = "action"    // an operator acted on the node
 )
 
-// Reading is what a source says of one thing: see Monitor.AddSource.
+// Reading is a source's report on one subject, which Kind and On identify. Its fields are copied to the [Alarm]. See
+// [Monitor.AddSource].
 type Reading struct {
 	Kind         Kind
 	On           string
 	PID          banyan.PID
 	Text, Advice string
-	// Over tells that an alarm is to be set. One that is set already stays as long as there is a reading of it.
+	// Over raises the alarm. An active alarm stays active for as long as the source returns a reading for it, even
+	// with Over false.
 	Over     bool
 	evidence func() string
 	// processType is set if it is about one process.

@@ -282,6 +282,6 @@ func (g *gauges) event(now time.Time, what What, node banyan.Atom, text string) 
 	return Event{At: now, Node: g.node.Name(), What: what, On: string(node), Text: fmt.Sprintf(text, node)}
 }
 
-// Guest reports whether a node is a tool's, which comes for a moment and takes no part: their names begin
-// with banyan_.
+// Guest reports whether node belongs to a tool that connects briefly and does not join the cluster. The names of such
+// nodes begin with "banyan_".
 func Guest(node banyan.Atom) bool { return strings.HasPrefix(string(node), "banyan_") }

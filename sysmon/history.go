@@ -7,22 +7,22 @@ import (
 	"time"
 )
 
-// Measure is something about a node that its Monitor remembers.
+// Measure names a node metric whose history a [Monitor] records.
 type Measure string
 
-// The measures. Rates are a second.
+// The recorded measures. Rates are per second.
 const (
-	Received   Measure = "received"   // messages, by processes
-	Sent       Measure = "sent"       // messages, by processes
+	Received   Measure = "received"   // rate of messages received by processes
+	Sent       Measure = "sent"       // rate of messages sent by processes
 	Waiting    Measure = "waiting"    // messages in mailboxes
-	Lost       Measure = "lost"       // messages that nobody handled
-	Busy       Measure = "busy"       // the part of the processors' time that was used, 0 to 1
-	Collecting Measure = "collecting" // the part of it that Go's garbage collector took
-	Delay      Measure = "delay"      // seconds that one goroutine in a hundred waited for a processor, at least
-	Heap       Measure = "heap"       // bytes
+	Lost       Measure = "lost"       // rate of messages that were never handled
+	Busy       Measure = "busy"       // fraction of CPU time in use, 0 to 1
+	Collecting Measure = "collecting" // fraction of CPU time used by the garbage collector
+	Delay      Measure = "delay"      // 99th percentile of goroutine scheduling latency, in seconds
+	Heap       Measure = "heap"       // heap size in bytes
 	Goroutines Measure = "goroutines"
 	Processes  Measure = "processes"
-	Traffic    Measure = "traffic" // bytes over all links, both ways
+	Traffic    Measure = "traffic" // rate of bytes over all connections, in both directions
 
 	TurnWait Measure = "turn wait" // seconds: the longest current wait of a ready process for its turn
 )
@@ -34,17 +34,17 @@ var measures = [...]struct {
 }{{Received, true}, {Sent, true}, {Waiting, false}, {Lost, true}, {Busy, true}, {Collecting, true}, {Delay, false}, {Heap, false}, {Goroutines, false},
 	{Processes, false}, {Traffic, true}, {TurnWait, false}}
 
-// History is how a node was, up to End, each Step.
+// History holds the recent metrics of a node. Each series has one value per Step, and ends at End.
 type History struct {
 	End    time.Time
 	Step   time.Duration
 	Series []Series
 }
 
-// Immutable lets it be sent without a copy.
+// Immutable marks a History as safe to send between processes without copying.
 func (History) Immutable() {}
 
-// Series are the values of one measure, the last one at the end. Where none is known it is negative.
+// Series holds the values of one measure, oldest first. An unknown value is negative.
 type Series struct {
 	Measure Measure
 	Values  []float64
@@ -159,8 +159,8 @@ func (r *remembered) last(now time.Time, window time.Duration, steps int) Histor
 // maxSteps bounds a History.
 const maxSteps = 1000
 
-// History is how the node was in the time before now, in so many steps. Ten minutes are remembered by the second, two
-// hours by ten of them.
+// History returns the node's metrics for the last window, divided into the given number of steps (1 to 1,000). A step
+// is at least one second. The monitor keeps ten minutes at a resolution of one second, and two hours at ten seconds.
 func (m *Monitor) History(window time.Duration, steps int) History {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -4,46 +4,50 @@ package sysmon
 
 import "time"
 
-// Limits are where alarms are set, and cleared. Zero is the default, a negative value means that there is no
-// such alarm.
+// Limits holds the thresholds at which alarms are raised and cleared. A zero field selects the default, and a negative
+// one disables the alarm.
 type Limits struct {
-	// Queue is how many messages wait for a process when LongQueue is set, 10,000 by default. It is cleared
-	// at a tenth.
+	// Queue is the mailbox length that raises [LongQueue]. The default is 10,000. The alarm clears at a tenth of
+	// it.
 	Queue int
-	// Delay is how long a message waits for a server when LongQueue is set, however few wait: 5 s by default. It is
-	// cleared at a fifth.
+	// Delay is the time in a server's mailbox that raises [LongQueue], regardless of the mailbox length. The
+	// default is 5 s. The alarm clears at a fifth of it.
 	Delay time.Duration
-	// Handler is how long a process is in one handler, 3 s by default.
+	// Handler is the time in one handler that raises [LongHandler]. The default is 3 s.
 	Handler time.Duration
-	// Crashes is how often a child crashes within ten seconds, 3 by default.
+	// Crashes is the number of crashes of a child within ten seconds that raises [Crashing]. The default is 3.
 	Crashes int
-	// Hot is how many messages a second a process gets that gets four fifths of those to all of its kind,
-	// 1,000 by default.
+	// Hot is the rate, in messages per second, that raises [HotProcess] for a process that receives at least four
+	// fifths of the messages to its type. The default is 1,000.
 	Hot int
-	// Latency is how long one goroutine in a hundred waits for a processor, 100 ms by default, for two
-	// seconds. It is cleared at a third.
+	// Latency is the 99th percentile of goroutine scheduling latency that raises [SlowNode] if it lasts for two
+	// seconds. The default is 100 ms. The alarm clears at a third of it.
 	Latency time.Duration
-	// Memory is the live heap's part of Go's memory limit, where there is one: 0.8 by default. It is cleared at
-	// seven eighths of that.
+	// Memory is the size of the live heap, as a fraction of Go's memory limit, that raises [Memory]. It has no
+	// effect without a memory limit. The default is 0.8. The alarm clears at seven eighths of it.
 	Memory float64
-	// LinkQueue is how many bytes wait to be written to a node, 1 MiB by default. It is cleared at half of that.
+	// LinkQueue is the number of bytes queued for one node that raises [BusyLink]. The default is 1 MiB. The alarm
+	// clears at half of it.
 	LinkQueue int
-	// Losses is how often the link to a node is lost within half a minute, 2 by default.
+	// Losses is the number of disconnections from one node within 30 seconds that raises [Flapping]. The default is
+	// 2.
 	Losses int
-	// Lost is how many messages a second are lost or answered too late, 100 by default, for two seconds. It is cleared
-	// at half of that.
+	// Lost is the number of lost messages and late replies per second that raises [LostMessages] if it lasts for
+	// two seconds. The default is 100. The alarm clears at half of it.
 	Lost int
-	// GC is the part of all processors' time that garbage collection takes, 0.25 by default, and GCPause how long it
-	// pauses the program, 50 ms by default, each for two seconds. They are cleared at three fifths.
+	// GC is the fraction of all CPU time spent on garbage collection, and GCPause the length of its pauses, that
+	// raises [SlowGC] if it lasts for two seconds. The defaults are 0.25 and 50 ms. The alarm clears at three
+	// fifths of them.
 	GC      float64
 	GCPause time.Duration
-	// Goroutines is by what factor goroutines that are no processes have grown within ten minutes, 2 by default. Fewer
-	// than 10,000 more raise no alarm. It is cleared at three quarters.
+	// Goroutines is the factor by which the number of goroutines that are not processes must grow within ten
+	// minutes to raise [GoroutineLeak]. The default is 2. Growth by fewer than 10,000 raises no alarm. The alarm
+	// clears at three quarters of it.
 	Goroutines float64
-	// ClockJump is how far the wall clock jumps, 500 ms by default.
+	// ClockJump is the size of a jump of the wall clock that raises [ClockJump]. The default is 500 ms.
 	ClockJump time.Duration
-	// TurnWait is how long a ready process has waited for its turn when LongWait is set: 1 s by default. The longest
-	// wait must stay that high for two seconds. The alarm is cleared at a third.
+	// TurnWait is the time that a ready process must wait for its turn to raise [LongWait]. The default is 1 s. The
+	// longest wait must stay that high for two seconds. The alarm clears at a third of it.
 	TurnWait time.Duration
 }
 

@@ -12,14 +12,14 @@ import (
 	"time"
 )
 
-// Record is a log record that is remembered.
+// Record is a log record that [KeepLog] has retained.
 type Record struct {
 	At    time.Time
 	Level slog.Level
 	Text  string // the message and its attributes
 }
 
-// Immutable lets it be sent without a copy.
+// Immutable marks a Record as safe to send between processes without copying.
 func (Record) Immutable() {}
 
 // The bounds of what is remembered of a log.
@@ -35,13 +35,15 @@ var recorded struct {
 	next int
 }
 
-// KeepLog makes a handler remember the last 1000 records, and hand them on: so that they can be seen from elsewhere,
-// as by "banyan logs". Give it to the node, by banyan.WithLogger, or to the whole program, by slog.SetDefault.
+// KeepLog returns a handler that passes records to h and retains the last 1,000, for [Records] and "banyan logs".
+// Install it for a node with [banyan.WithLogger], or for the whole program with [slog.SetDefault].
 //
-// It remembers a record before h sees it. Hide secrets with slog.LogValuer: a ReplaceAttr of h comes too late.
+// A record is retained before h sees it, so a ReplaceAttr function of h does not redact it. Hide secrets with
+// [slog.LogValuer].
 //
-// The handler that slog begins with writes by package log, and SetDefault makes that write by the new default: each
-// record would wait for itself. In its place a slog.TextHandler writes to where package log writes now.
+// If h is the initial default handler of package slog, KeepLog replaces it with a [slog.TextHandler] that writes to the
+// current output of package log. The initial handler writes through package log, which SetDefault redirects to the new
+// default, so it would deadlock.
 func KeepLog(h slog.Handler) slog.Handler {
 	if fmt.Sprintf("%T", h) == "*slog.defaultHandler" {
 		h = slog.NewTextHandler(log.Writer(), nil)
@@ -125,7 +127,8 @@ func (k *keeper) Handle(ctx context.Context, r slog.Record) error {
 	return k.next.Handle(ctx, r)
 }
 
-// Records are the last records of this program from a level on, up to most of them, the newest last.
+// Records returns the latest records of level from or higher that [KeepLog] has retained in this program, oldest first.
+// most limits their number.
 func Records(from slog.Level, most int) (list []Record) {
 	recorded.Lock()
 	defer recorded.Unlock()

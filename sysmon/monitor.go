@@ -17,7 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
-// Monitor watches one node.
+// Monitor polls one node, raises and clears its alarms, and records its events and metrics.
 type Monitor struct {
 	node   *banyan.Node
 	limits atomic.Pointer[Limits]
@@ -52,8 +52,8 @@ const (
 // monitors are those that run, by node.
 var monitors sync.Map
 
-// Start watches a node until that stops. A node has one Monitor: starting again gives the first, with the new
-// limits if any are given.
+// Start starts a monitor that runs until the node stops. A node has one monitor: if it is already running, Start
+// returns it, and applies the new limits if any are given. Only the first of limits is used.
 func Start(node *banyan.Node, limits ...Limits) *Monitor {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{node: node, cancel: cancel, done: make(chan struct{}), news: make(chan struct{}), tell: map[banyan.PID]struct{}{},
@@ -75,7 +75,7 @@ func Start(node *banyan.Node, limits ...Limits) *Monitor {
 	return m
 }
 
-// Of is the node's Monitor, nil if there is none.
+// Of returns the node's monitor, or nil if it has none.
 func Of(node *banyan.Node) *Monitor {
 	if m, ok := monitors.Load(node); ok {
 		return m.(*Monitor)
@@ -83,44 +83,43 @@ func Of(node *banyan.Node) *Monitor {
 	return nil
 }
 
-// Stop ends the monitor before its node does, and waits for that. Start then makes a new one.
+// Stop stops the monitor and waits for it to exit. A later [Start] creates a new one.
 func (m *Monitor) Stop() {
 	m.cancel()
 	<-m.done
 	monitors.CompareAndDelete(m.node, m)
 }
 
-// SetLimits changes the limits, from the next look on.
+// SetLimits replaces all limits, starting with the next poll.
 func (m *Monitor) SetLimits(l Limits) {
 	l = l.withDefaults()
 	m.limits.Store(&l)
 }
 
-// AddSource has f asked each second what it sees: for alarms about things that this package does not know. It
-// is called on a goroutine of its own, and not again before it has returned. If it panics or hangs, that is the alarm
-// SourceFailed.
+// AddSource adds a source of custom alarms. The monitor calls f at each poll, normally once per second, in a separate
+// goroutine. Calls of f never overlap. If f panics or hangs, the monitor raises [SourceFailed].
 func (m *Monitor) AddSource(f func(now time.Time) []Reading) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.sources = append(m.sources, &source{read: f})
 }
 
-// Alarms are those that are set, the oldest first.
+// Alarms returns the active alarms, oldest first.
 func (m *Monitor) Alarms() []Alarm {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.core.alarms()
 }
 
-// Recent are the last events, up to most of them, the newest last.
+// Recent returns the latest events, oldest first. most limits their number.
 func (m *Monitor) Recent(most int) []Event {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Clone(m.events[max(0, len(m.events)-max(most, 0)):])
 }
 
-// Events gives what happens from now on, until ctx ends or the node stops. Who is more than 500 events behind
-// misses some.
+// Events returns an iterator over the events that occur after the call. It blocks while there are none, and finishes
+// when ctx is done or the monitor stops. A reader that falls more than 500 events behind misses some.
 func (m *Monitor) Events(ctx context.Context) iter.Seq[Event] {
 	m.mu.Lock()
 	at := m.seen
@@ -159,8 +158,8 @@ func (m *Monitor) stopped() bool {
 	}
 }
 
-// Subscribe has a process of this node get every Event as a message, as long as it lives. There is room for
-// 100 of them. One whose mailbox is full misses events.
+// Subscribe sends every [Event] as a message to a process on this node, until the process exits. A subscriber misses
+// events while its mailbox is full. A monitor has at most 100 subscribers, and ignores further ones.
 func (m *Monitor) Subscribe(pid banyan.PID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -181,7 +180,7 @@ func (m *Monitor) subscribers() (list []banyan.PID) {
 	return list
 }
 
-// Note adds an event, as of an action by hand. It is logged.
+// Note records and logs an event, such as an operator's action. It sets e.At and e.Node.
 func (m *Monitor) Note(e Event) {
 	e.At, e.Node = time.Now(), m.node.Name()
 	logqueue.Of(m.node).Info("event recorded", "text", e.Text, "event", string(e.What), "on", e.On)

@@ -4,7 +4,7 @@
 //
 //	service.Main("shop", carts, service.HTTP(routes), otel.Tracing())
 //
-// One trace has the HTTP request, each call with its time in the mailbox, the handler and its commit, and the posts,
+// One trace covers the HTTP request, each call with its time in the mailbox, the handler and its commit, and the posts,
 // reminders and jobs that follow, on whichever nodes they run.
 //
 // # Concurrency

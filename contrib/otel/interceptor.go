@@ -53,7 +53,8 @@ var declare = sync.OnceFunc(func() {
 // maxTraceState is the length that W3C asks to be propagated. A longer one from a client must not fail its calls.
 const maxTraceState = 512
 
-// Interceptor records spans with a provider of your own, for nodes that do not use [Tracing].
+// Interceptor returns an interceptor that records spans with provider. Pass it to [banyan.WithInterceptor] on nodes
+// that do not use [Tracing].
 func Interceptor(provider trace.TracerProvider) banyan.Interceptor {
 	declare()
 	tracer := provider.Tracer(scope)

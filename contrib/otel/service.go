@@ -31,13 +31,13 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-// Tracing traces the routes and messages of a service.
+// Tracing returns an option for [service.Main] that traces the routes and messages of a service.
 //
 // If the program has set the global provider of package go.opentelemetry.io/otel, all spans go there. Otherwise, if
 // OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
-// OTLP over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. It then also sets the
-// global provider, and the propagator unless the program has. An invalid or unsupported variable is logged, and does
-// not stop the service.
+// OTLP over HTTP, configured by the standard OTEL_* variables, and flushes when the service stops. It then also sets
+// the global provider, and the propagator unless the program has. An invalid or unsupported variable is logged, and
+// does not stop the service.
 func Tracing() service.Option {
 	declare()
 	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {

@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-// Backend lets a service keep everything in PostgreSQL, and nothing on its nodes:
+// Backend returns an option that stores all data of a service in PostgreSQL, so that its nodes need no disks:
 //
 //	service.Main("shop", carts, service.HTTP(routes), postgres.Backend())
 //
@@ -24,16 +24,16 @@ func Backend() service.Option {
 	return seam.Backend(external.Driver{Open: engine.Open})
 }
 
-// BackendWith is [Backend] with a function that is called before each new connection, as pgxpool.Config.BeforeConnect
-// is. It can set a short-lived token as the Password, a TLSConfig, or a DialFunc and LookupFunc:
+// BackendWith is like [Backend], but calls beforeConnect before each new connection, like pgxpool.Config.BeforeConnect.
+// The function can set a short-lived token as the Password, a TLSConfig, or a DialFunc and LookupFunc:
 //
 //	postgres.BackendWith(func(ctx context.Context, c *pgx.ConnConfig) (err error) {
 //		c.Password, err = tokens.Get(ctx)
 //		return err
 //	})
 //
-// It is called concurrently, and its context ends after ten seconds or when it returns. An error counts as an outage of
-// the server. It must not change the database or the schema.
+// beforeConnect is called concurrently, and its context is done after ten seconds or when it returns. An error counts
+// as an outage of the server. It must not change the database or the schema.
 func BackendWith(beforeConnect func(context.Context, *pgx.ConnConfig) error) service.Option {
 	open := func(url, service string) (external.Engine, error) {
 		return engine.OpenWith(url, service, beforeConnect)

@@ -2,13 +2,13 @@
 
 // Package postgres stores a Banyan service in PostgreSQL. docs/postgres.md is the guide.
 //
-// # Everything
+// # Store everything in PostgreSQL
 //
 // With [Backend] and a URL in BANYAN_POSTGRES, nodes need no disks:
 //
 //	service.Main("shop", carts, service.HTTP(routes), postgres.Backend())
 //
-// # Only the states
+// # Store only the states
 //
 // A [Store] keeps the states of a kind in one table, while tokens and placement stay in the embedded database.
 // [New] is deprecated: use Backend for a new service.

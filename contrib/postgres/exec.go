@@ -59,10 +59,10 @@ func ServerError(err error) *pgconn.PgError {
 	return engine.ParseRejection(err.Error())
 }
 
-// Stub is an option for tests without a server, as in package servicetest. [Exec] then refuses what a server
-// refuses whatever its tables are, and otherwise calls exec, also in a turn that later fails or runs again. An error of
-// exec fails the turn, and as with a server, Exec does not return it. Return a *pgconn.PgError to imitate the server.
-// exec must be safe for concurrent use.
+// Stub is an option for tests without a server, as in package servicetest. [Exec] then rejects statements that a server
+// would reject regardless of its schema, and otherwise calls exec, even in a turn that later fails or runs again. An
+// error of exec fails the turn, and as with a server, Exec does not return it. Return a *pgconn.PgError to imitate the
+// server. exec must be safe for concurrent use.
 func Stub(exec func(sql string, args []any) error) service.Option {
 	return service.Provide(func(_ context.Context, s *service.Service) (stub, error) {
 		st := stub{s.Node, exec}

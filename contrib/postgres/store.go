@@ -23,7 +23,7 @@ import (
 // The other modes fail behind PgBouncer, put states into the text of statements, or send JSON as bytea.
 const storeMode = pgx.QueryExecModeCacheDescribe
 
-// Store is a place.Store.
+// Store is a [place.Store] that keeps states in a PostgreSQL table.
 type Store struct {
 	pool       *pgxpool.Pool
 	load, save string
@@ -33,7 +33,8 @@ var _ place.Store = (*Store)(nil)
 
 var tableName = regexp.MustCompile(`^([^.\x00]+\.)?[a-z_][a-z0-9_]{0,62}$`)
 
-// New makes a store of a table, which it creates if it is not there. The pool stays the caller's.
+// New returns a Store that uses the given table, and creates the table if it does not exist. The caller remains
+// responsible for closing pool.
 //
 // The table may be given as "schema.table". Otherwise it is in the first schema of the search_path. If only a later
 // schema has such a table, New fails, because that one may belong to another deployment.
@@ -120,7 +121,8 @@ func raiseSeq(to int64) {
 	}
 }
 
-// Load gives what was saved last, and shuts out lower tokens: see place.Store.
+// Load returns the last saved state of a process, or nil if there is none, and fences off lower tokens. It returns
+// [place.ErrStale] if a higher token has been loaded. See [place.Store].
 func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.State, error) {
 	var (
 		seq       int64
@@ -149,7 +151,8 @@ func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.Sta
 	return &state, nil
 }
 
-// Save replaces what is there, if the token is that of the last Load: see place.Store.
+// Save replaces the state of a process. It returns [place.ErrStale] unless token is that of the last Load. See
+// [place.Store].
 func (s *Store) Save(ctx context.Context, name string, token uint64, state place.State) error {
 	var reminders []byte
 	if len(state.Reminders) > 0 {

@@ -14,15 +14,17 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// PostTx is place.Post as part of tx: the message takes effect if, and only if, tx commits. It runs one INSERT in tx,
-// which must be on the database of [Backend]. ctx must be a context of the node. After an error, roll tx back.
+// PostTx is like [place.Post], but is part of tx: the message takes effect if, and only if, tx commits. It runs one
+// INSERT in tx, which must be on the database of [Backend]. ctx must be a context of the node. After an error, roll tx
+// back.
 //
 // With place.Named, and on the embedded database, it fails with errors.ErrUnsupported.
 func PostTx[S any, M banyan.Note[S]](ctx context.Context, tx pgx.Tx, to banyan.Dest[S], m M, opts ...place.PostOption) error {
 	return place.Post(withTx(ctx, tx), to, m, opts...)
 }
 
-// EnqueueTx is [PostTx] for a job, whose type must have been given to the service.
+// EnqueueTx enqueues a job as part of tx, under the same rules as [PostTx]. The job type must have been passed to the
+// service.
 func EnqueueTx[T any](ctx context.Context, tx pgx.Tx, job *place.Job[T], arg T, opts ...place.PostOption) error {
 	return job.Enqueue(withTx(ctx, tx), arg, opts...)
 }

@@ -18,13 +18,14 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Storage asks databases and placers. It implements introspect.Storage.
+// Storage implements [introspect.Storage] and its optional interfaces for packages db and place. In each method, node
+// is the node to query, and "" is the node that was passed to [New].
 type Storage struct {
 	node *banyan.Node
 	entityProvider
 }
 
-// New is a Storage that asks from a node.
+// New returns a Storage that sends its queries from node.
 func New(node *banyan.Node) *Storage { return &Storage{node, entityview.Provide(entitySource{node})} }
 
 var (
@@ -36,7 +37,7 @@ var (
 
 func (s *Storage) own(node banyan.Atom) banyan.Atom { return cmp.Or(node, s.node.Name()) }
 
-// Replicas are the nodes and groups of the database as a node sees them.
+// Replicas returns the nodes and replica groups of the database, as node sees them. It needs no quorum.
 func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.Database, err error) {
 	st, err := db.At(s.own(node)).Status(s.node.Context(ctx))
 	if err != nil {
@@ -52,12 +53,12 @@ func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.
 	return friend.Of[introspect.View]().Replicas(s.node, s.own(node), status), nil
 }
 
-// Database is the database as a node sees it.
+// Database returns the nodes, replica groups and tables of the database, as node sees them.
 func (s *Storage) Database(ctx context.Context, node banyan.Atom) (introspect.Database, error) {
 	return friend.Of[introspect.View]().Database(ctx, s.node, node)
 }
 
-// Placements are the placed processes, as a node knows them; none if it takes no part.
+// Placements returns the placed processes that node knows, or none if it has not started package place.
 func (s *Storage) Placements(ctx context.Context, node banyan.Atom) (list []introspect.Placement, err error) {
 	all, err := place.At(s.own(node)).List(s.node.Context(ctx))
 	if errors.Is(err, banyan.ErrNoProcess) {
@@ -69,7 +70,8 @@ func (s *Storage) Placements(ctx context.Context, node banyan.Atom) (list []intr
 	return list, err
 }
 
-// Entities are the kinds of entities on a node; none if it takes no part.
+// Entities returns statistics for each entity kind on node, or none if it has not started package place. hottest is the
+// number of busiest keys to find for each kind.
 func (s *Storage) Entities(ctx context.Context, node banyan.Atom, hottest int) ([]introspect.EntityKind, error) {
 	list, err := place.At(s.own(node)).Entities(s.node.Context(ctx), hottest)
 	if errors.Is(err, place.ErrNotStarted) {
@@ -78,7 +80,8 @@ func (s *Storage) Entities(ctx context.Context, node banyan.Atom, hottest int) (
 	return entityKinds(list), err
 }
 
-// AllEntities are those of all nodes, as far as they answer a node.
+// AllEntities is like [Storage.Entities], but node collects the statistics of all nodes. It also returns the nodes that
+// did not respond.
 func (s *Storage) AllEntities(ctx context.Context, node banyan.Atom, hottest int) ([]introspect.EntityKind, []introspect.Failure, error) {
 	r, err := place.At(s.own(node)).AllEntities(s.node.Context(ctx), hottest)
 	if errors.Is(err, place.ErrNotStarted) {
@@ -109,7 +112,7 @@ func (s *Storage) Outbox(ctx context.Context, node banyan.Atom) (introspect.Outb
 		Failures: o.Failures, DeadLetters: o.DeadLetters, Failing: o.Failing, OldestJob: o.OldestJob}, err
 }
 
-// Candidates are the nodes that may run a placed process.
+// Candidates reports which nodes may run a placed process, and why the others may not.
 func (s *Storage) Candidates(ctx context.Context, node banyan.Atom, process string) (list []introspect.Candidate, err error) {
 	e, err := place.At(s.own(node)).Explain(s.node.Context(ctx), process)
 	for _, n := range e.Nodes {
@@ -118,12 +121,13 @@ func (s *Storage) Candidates(ctx context.Context, node banyan.Atom, process stri
 	return list, err
 }
 
-// Move has a node run a placed process.
+// Move moves a placed process to the node to, and waits until it runs there.
 func (s *Storage) Move(ctx context.Context, node banyan.Atom, process string, to banyan.Atom) error {
 	return place.At(s.own(node)).Move(s.node.Context(ctx), process, to)
 }
 
-// Rows are rows of a table.
+// Rows returns rows of a table, starting at the key from. most limits their number. next is the key of the following
+// row, or empty if there is none.
 func (s *Storage) Rows(ctx context.Context, node banyan.Atom, table, from string, most int) (rows []introspect.Row, next string, err error) {
 	err = db.At(s.own(node)).Rows(s.node.Context(ctx), table, from, "", func(r db.RowText) bool {
 		if len(rows) >= most {
