@@ -35,6 +35,7 @@ func (blowFuse) Cast(*fuse, *banyan.Self) error { panic("blown") }
 func init() {
 	banyan.RegisterCall[lightFuse]("%light_fuse")
 	banyan.RegisterCast[blowFuse]("%blow_fuse")
+	place.RegisterReminder[blowFuse]("blow_fuse")
 	fuses = place.Entities("fuse", func(ctx context.Context, self *banyan.Self) (*fuse, error) {
 		if place.Key(self) == "slow" {
 			pass(time.Minute)
