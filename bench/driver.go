@@ -60,7 +60,9 @@ func (d *driver) run(match *regexp.Regexp) bool {
 	}
 	fmt.Printf("\n%s\nload: %s\n", table(d.results), load())
 	if d.out != "" {
-		d.header = machine("see the file of each row") // the table may combine several runs
+		if len(d.results) < len(suite()) {
+			d.header = machine("see the file of each row") // the table may combine several runs
+		}
 		if err := d.save("table.txt", wholeTable(d.out)); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			ok = false

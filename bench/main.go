@@ -18,7 +18,7 @@ func main() {
 	rounds := flag.Int("rounds", 5, "runs of each contender, alternating")
 	only := flag.String("only", "", "run the tests whose name matches this regular expression")
 	quick := flag.Bool("quick", false, "a fifth of the work, and 10 s where 30 s are asked: a smoke test, not a measurement")
-	out := flag.String("out", "", "folder for raw results; default results, with -quick none")
+	out := flag.String("out", "", "directory for raw results; default out, with -quick none")
 	quiet := flag.Duration("quiet", 0, "before each run wait for so long at most until others leave the machine alone")
 	against := flag.String("against", "", "compare Banyan with itself as it was at this `commit`, in 15 rounds unless -rounds says else")
 	list := flag.Bool("list", false, "list the tests and end")
@@ -46,7 +46,7 @@ func main() {
 		os.Exit(c.run(*only, match))
 	}
 	if *out == "" && !*quick {
-		*out = "results"
+		*out = "out"
 	}
 	d := &driver{rounds: *rounds, quick: *quick, quiet: *quiet, out: *out, command: commandLine()}
 	if !d.run(match) {
