@@ -92,3 +92,29 @@ func anchors(text string) map[string]bool {
 	}
 	return have
 }
+
+// goPath matches the path of a Go file in backticks, which may have wildcards. A name without a directory does not
+// match, because it may be a file of the reader's own program.
+var goPath = regexp.MustCompile("`([\\w.*-]+(?:/[\\w.*-]+)+\\.go)`")
+
+// TestFilesInPages checks that the Go files that a page names exist. A path starts at the root of the repository, or
+// at the directory of the page. ADRs, upgrade notes and the changelog are exempt because they describe older versions.
+func TestFilesInPages(t *testing.T) {
+	found := func(dir, pattern string) bool {
+		matches, _ := filepath.Glob(filepath.Join(root, dir, pattern)) // goPath admits no malformed pattern
+		return len(matches) > 0
+	}
+	for _, f := range readTree(t) {
+		if path.Ext(f.path) != ".md" || f.path == "CHANGELOG.md" ||
+			strings.HasPrefix(f.path, "docs/adr/") || strings.HasPrefix(f.path, "docs/upgrading/") {
+			continue
+		}
+		for i, line := range f.lines() {
+			for _, m := range goPath.FindAllStringSubmatch(line, -1) {
+				if !found(".", m[1]) && !found(path.Dir(f.path), m[1]) {
+					t.Errorf("%s:%d names the file %s, which does not exist.\n\tFix: use its current path.", f.path, i+1, m[1])
+				}
+			}
+		}
+	}
+}
