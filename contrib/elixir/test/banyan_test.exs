@@ -3,6 +3,8 @@ defmodule BanyanTest do
   use ExUnit.Case
   import Cluster
 
+  @moduletag :service
+
   defmodule Reset do
     defstruct [:tags, :notes, to: 0]
   end

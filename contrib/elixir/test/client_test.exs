@@ -5,6 +5,7 @@ defmodule ClientTest do
   alias Banyan.{Client, Error}
 
   @moduletag :capture_log
+  @moduletag :service
 
   defmodule Worker do
     @behaviour Banyan.Worker
@@ -128,8 +129,8 @@ defmodule ClientTest do
           {enqueue("a", "ok", name: String.duplicate("n", 5000)), "name"},
           {enqueue(:binary.copy("x", 130_000_000), "ok"), "too large"},
           {Client.cancel_job(Shop, "task", ""), "name"},
-          {Client.start_workflow(Shop, {"approval", ""}, %{}), "invalid key"},
-          {Client.await(Shop, {"approval", ""}), "invalid key"},
+          {Client.start_workflow(Shop, {"approval", ""}, %{}), "invalid id"},
+          {Client.await(Shop, {"approval", ""}), "invalid id"},
           {Client.signal(Shop, {"approval", "a"}, "verdikt", "yes"), "verdict"},
           {Client.signal(Shop, {"aproval", "a"}, "verdict", "yes"), "approval"},
           {Client.page(Shop, "room", "size", limit: 0), "limit"},

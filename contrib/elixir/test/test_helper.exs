@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-# These tests need the service that "go test ./internal/test/elixirtest" starts. It runs them.
-System.fetch_env!("BANYAN_TEST_NODES")
-ExUnit.start(timeout: 180_000, assert_receive_timeout: 20_000)
+# Tests with the tag :service need the Go nodes that "go test ./internal/test/elixirtest" starts. It runs all tests.
+exclude = if System.get_env("BANYAN_TEST_NODES"), do: [], else: [:service]
+ExUnit.start(timeout: 180_000, assert_receive_timeout: 20_000, exclude: exclude)
 
 defmodule Cluster do
   def nodes, do: "BANYAN_TEST_NODES" |> System.fetch_env!() |> String.split(",") |> Enum.map(&String.to_atom/1)
