@@ -8,15 +8,13 @@ defmodule Banyan.Request do
   #
   # An error is a map with the fields of Banyan.Error, and the :reason that Banyan.call/4 returns.
 
-  alias Banyan.Nodes
+  alias Banyan.{Nodes, Validation}
 
   @default_timeout 10_000
   @max_timeout 600_000
   # An answer to a timeout needs time to arrive.
   @slack 100
   @silence_poll 250
-  # A node closes the connection over a message that exceeds its own limit, and that fails other requests.
-  @max_size 120 * 1024 * 1024
   # The node refused the request before the gateway saw it.
   @overloaded [:"banyan.mailbox_full", :"banyan.node_busy"]
   @waits [:await, :watch, :follow]
@@ -28,14 +26,20 @@ defmodule Banyan.Request do
 
     Banyan.Telemetry.span(:request, metadata, fn ->
       if Node.alive?() do
-        outcome(run_quietly(view, fields))
+        outcome(with :ok <- validate(fields), do: run_quietly(view, fields))
       else
         outcome({:error, error(:unavailable, Nodes.not_distributed())})
       end
     end)
   end
 
-  @doc "Runs a request without telemetry."
+  @doc "Returns the error of a request that every service refuses, or `:ok`. An invalid timeout raises."
+  def validate(fields) do
+    timeout!(fields)
+    with {:invalid, code, text} <- Validation.check(fields), do: {:error, %{error(:invalid, text) | code: code}}
+  end
+
+  @doc "Runs a request without validation or telemetry."
   def run_quietly(view, fields) do
     timeout = timeout!(fields)
     fields = Map.delete(fields, :timeout)
@@ -52,15 +56,10 @@ defmodule Banyan.Request do
       doubt: false
     }
 
-    if :erlang.external_size(fields) > @max_size do
-      {:error, error(:invalid, "the request is too large: the limit is #{@max_size} bytes")}
-    else
-      next(request)
-    end
+    next(request)
   end
 
-  @doc "Returns the timeout of a request, or raises."
-  def timeout!(fields) do
+  defp timeout!(fields) do
     case Map.get(fields, :timeout, @default_timeout) do
       timeout when timeout in 1..@max_timeout -> timeout
       other -> raise ArgumentError, ":timeout must be 1 to #{@max_timeout} milliseconds, got: #{inspect(other)}"

@@ -52,7 +52,10 @@ defmodule Banyan.Sandbox do
   end
 
   def request(client, fields, opts) do
-    Banyan.Request.timeout!(fields)
+    with :ok <- Banyan.Client.result(Request.validate(fields)), do: dispatch(client, fields, opts)
+  end
+
+  defp dispatch(client, fields, opts) do
     {function, args} = signature(fields)
     opts = moved_options(fields) ++ opts
 
