@@ -67,7 +67,14 @@ defmodule Banyan.Runner do
   end
 
   defp handle({:outcome, pid, outcome}, state), do: close(state, pid, outcome)
-  defp handle({:EXIT, pid, reason}, state) when is_map_key(state.attempts, pid), do: close(state, pid, exited(reason))
+
+  defp handle({:EXIT, pid, reason}, state) when is_map_key(state.attempts, pid) do
+    %{id: id, worker: worker} = state.attempts[pid]
+    text = exit_text(reason)
+    Logger.error("#{inspect(worker)} failed: " <> text, banyan_job: id, crash_reason: signal_reason(reason))
+    close(state, pid, failure(:error, text))
+  end
+
   defp handle({:timeout, pid}, state), do: kill(state, pid, failure(:error, "the process was killed at its timeout"))
   defp handle({:DOWN, monitor, _, _, _}, state), do: kill(state, state.by_monitor[monitor], nil)
   defp handle(_other, state), do: state
@@ -86,7 +93,7 @@ defmodule Banyan.Runner do
     monitor = Process.monitor(job.owner)
     timer = job.timeout && Process.send_after(self(), {:timeout, pid}, job.timeout)
     state = put_in(state.by_monitor[monitor], pid)
-    put_in(state.attempts[pid], %{owner: job.owner, monitor: monitor, timer: timer})
+    put_in(state.attempts[pid], %{id: job.id, worker: job.worker, owner: job.owner, monitor: monitor, timer: timer})
   end
 
   defp kill(state, pid, outcome) when is_map_key(state.attempts, pid) do
@@ -125,9 +132,29 @@ defmodule Banyan.Runner do
     end)
   catch
     kind, reason ->
-      Logger.error("#{inspect(job.worker)} failed: " <> Exception.format(kind, reason, __STACKTRACE__))
+      Logger.error("#{inspect(job.worker)} failed: " <> Exception.format(kind, reason, __STACKTRACE__),
+        crash_reason: crash_reason(kind, reason, __STACKTRACE__)
+      )
+
       failure(:error, Exception.format_banner(kind, reason, __STACKTRACE__))
   end
+
+  # Logger specifies these forms for the metadata :crash_reason, which error trackers read.
+  defp crash_reason(:error, reason, stack), do: {Exception.normalize(:error, reason, stack), stack}
+  defp crash_reason(:throw, value, stack), do: {{:nocatch, value}, stack}
+  defp crash_reason(:exit, reason, stack), do: {reason, stack}
+
+  # An exit signal has a stacktrace if a linked process has raised or thrown.
+  defp signal_reason({{:nocatch, value}, [{_, _, _, _} | _] = stack}), do: crash_reason(:throw, value, stack)
+
+  defp signal_reason({reason, [{_, _, _, _} | _] = stack} = signal) do
+    crash_reason(:error, reason, stack)
+  catch
+    # The list only resembles a stacktrace.
+    _, _ -> {signal, []}
+  end
+
+  defp signal_reason(reason), do: {reason, []}
 
   # An outcome is {kind, text, milliseconds}.
   defp outcome(:ok, _job), do: {:ok, "", 0}
@@ -155,10 +182,10 @@ defmodule Banyan.Runner do
   defp stopping, do: {:stopping, "the Elixir node is stopping", 0}
 
   # Formatting a reason calls the worker's own code.
-  defp exited(reason) do
-    failure(:error, Exception.format_exit(reason))
+  defp exit_text(reason) do
+    Exception.format_exit(reason)
   catch
-    _, _ -> failure(:error, "the process has exited")
+    _, _ -> "the process has exited"
   end
 
   defp failure(kind, reason) do
