@@ -29,13 +29,13 @@ defmodule Banyan do
 
   The options and retries are those of `Banyan.Client.call/4`.
   """
-  @spec call([node] | node, target, term, keyword) :: {:ok, term} | {:error, failure | term}
+  @spec call([node] | node, target, term, [Banyan.Client.once_option()]) :: {:ok, term} | {:error, failure | term}
   def call(nodes, target, message, opts \\ []) do
     request(:call, nodes, target, message, Keyword.validate!(opts, [:once, :timeout]))
   end
 
   @doc "Sends a cast, and returns when it is on its way to the process. It is delivered at most once."
-  @spec cast([node] | node, target, term, keyword) :: :ok | {:error, failure}
+  @spec cast([node] | node, target, term, [Banyan.Client.option()]) :: :ok | {:error, failure}
   def cast(nodes, target, message, opts \\ []) do
     request(:cast, nodes, target, message, Keyword.validate!(opts, [:timeout]))
   end

@@ -23,7 +23,7 @@ defmodule Banyan.Client do
   Everything except `call/4`, `cast/4` and `rpc/5` needs `service.Expose` in Go.
   """
 
-  alias Banyan.{Discovery, Nodes, Request, Sandbox, Subscription}
+  alias Banyan.{Cookie, Discovery, Nodes, Request, Sandbox, Subscription}
 
   @type client :: atom
   @type key :: String.t() | integer
@@ -42,11 +42,44 @@ defmodule Banyan.Client do
           deletes: String.t() | nil
         }
 
+  @typedoc "The nodes of a service, or a source that is polled for them."
+  @type nodes :: node | [node] | {:dns, String.t()} | (() -> [node]) | {module, atom, [term]}
+
+  @type cookie :: String.t() | atom
+
+  @typedoc "An option of `start_link/1`."
+  @type start_option ::
+          {:name, client}
+          | {:nodes, nodes}
+          | {:cookie, cookie | (() -> cookie) | nil}
+          | {:testing, boolean | nil}
+          | {:workers, [module]}
+          | {:grace, non_neg_integer}
+          | {:connect_timeout, non_neg_integer}
+
+  @typedoc "The option that every request takes, in milliseconds."
+  @type option :: {:timeout, 1..600_000}
+
+  @type once_option :: option | {:once, key | nil}
+  @type enqueue_option :: once_option | {:name, key | nil} | {:delay, non_neg_integer | nil} | {:urgent, boolean | nil}
+  @type await_option :: option | {:timeout, :infinity}
+  @type paging_option :: option | {:cursor, String.t() | nil} | {:limit, 1..1_000 | nil}
+  @type page_option :: paging_option | {:prefix, [column] | nil}
+  @type page_log_option :: paging_option | {:newest, boolean | nil}
+  @type follow_option :: option | {:cursor, String.t() | nil} | {:last, 0..999 | nil}
+
+  @typedoc "The value of a column of an index. An atom other than a boolean stands for its name."
+  @type column :: String.t() | atom | number | DateTime.t() | NaiveDateTime.t() | Date.t()
+
   @max_timeout 600_000
   @max_last 999
 
   @doc false
-  def child_spec(opts), do: %{id: opts[:name], start: {__MODULE__, :start_link, [opts]}, type: :supervisor}
+  @spec child_spec([start_option]) :: Supervisor.child_spec()
+  def child_spec(opts) do
+    opts = Cookie.conceal(opts)
+    %{id: opts[:name], start: {__MODULE__, :start_link, [opts]}, type: :supervisor}
+  end
 
   @doc """
   Starts a client, and returns when it has tried every node. It also starts while the service is down.
@@ -57,14 +90,18 @@ defmodule Banyan.Client do
     * `:nodes` - some nodes of the service. One must be running, and it names the others. Required. Instead of a
       list it takes `{:dns, name}`, for nodes that are named after their IP address, or a function or
       `{module, function, args}` that returns a list. These are polled every two seconds.
+    * `:cookie` - the service's cookie: a string, an atom, or a function that returns one when the client starts.
+      Whitespace around a string is ignored. The client sets it for each node that it finds, and leaves the local
+      node's own cookie unchanged. By default it connects with the local node's cookie.
     * `:testing` - if true, the client connects to nothing and needs no `:nodes`. See `Banyan.Testing`.
     * `:workers` - the `Banyan.Worker` modules whose jobs this node runs.
     * `:grace` - how many milliseconds running jobs may continue when the client stops; 15,000 by default.
     * `:connect_timeout` - the longest time that the start waits for nodes; 5,000 by default.
   """
-  @spec start_link(keyword) :: Supervisor.on_start()
+  @spec start_link([start_option]) :: Supervisor.on_start()
   def start_link(opts) do
-    opts = Keyword.validate!(opts, [:name, :nodes, :testing, workers: [], grace: 15_000, connect_timeout: 5_000])
+    allowed = [:name, :nodes, :cookie, :testing, workers: [], grace: 15_000, connect_timeout: 5_000]
+    opts = opts |> Cookie.conceal() |> Keyword.validate!(allowed)
     name = opts[:name]
 
     unless is_atom(name) and name not in [nil, Banyan] do
@@ -80,7 +117,16 @@ defmodule Banyan.Client do
 
   defp start_connected(name, opts) do
     {nodes, source} = Discovery.parse!(opts[:nodes])
-    config = %{name: name, nodes: nodes, source: source, workers: opts[:workers], grace: opts[:grace], discovers: true}
+
+    config = %{
+      name: name,
+      nodes: nodes,
+      source: source,
+      cookie: Cookie.parse!(opts[:cookie]),
+      workers: opts[:workers],
+      grace: opts[:grace],
+      discovers: true
+    }
 
     # The runner stops first, because its jobs may still make requests.
     with {:ok, pid} <- start_children(name, [{Nodes, config}, {Banyan.Runner, config}]) do
@@ -104,15 +150,15 @@ defmodule Banyan.Client do
 
   With the option `:once`, an idempotency key of up to 255 bytes, the call takes effect once however often it is sent.
   """
-  @spec call(client, Banyan.target(), term, keyword) :: {:ok, term} | error
+  @spec call(client, Banyan.target(), term, [once_option]) :: {:ok, term} | error
   def call(client, target, message, opts \\ []), do: request(client, to(:call, target, message), opts, [:once])
 
   @doc "Sends a cast, and returns when it is on its way to the process. It is delivered at most once."
-  @spec cast(client, Banyan.target(), term, keyword) :: :ok | error
+  @spec cast(client, Banyan.target(), term, [option]) :: :ok | error
   def cast(client, target, message, opts \\ []), do: request(client, to(:cast, target, message), opts, [])
 
   @doc "Calls a function of `Service.RPC` on any node."
-  @spec rpc(client, module, atom, list, keyword) :: {:ok, term} | error
+  @spec rpc(client, module, atom, list, [option]) :: {:ok, term} | error
   def rpc(client, module, function, args, opts \\ []) when is_atom(module) and is_atom(function) and is_list(args) do
     request(client, %{op: :rpc, name: Atom.to_string(module), part: Atom.to_string(function), value: args}, opts, [])
   end
@@ -129,14 +175,14 @@ defmodule Banyan.Client do
     * `:delay` - milliseconds until the job is due.
     * `:urgent` - starts it before the waiting jobs of its type that are not urgent.
   """
-  @spec enqueue(client, String.t(), term, keyword) :: :ok | error
+  @spec enqueue(client, String.t(), term, [enqueue_option]) :: :ok | error
   def enqueue(client, type, args, opts \\ []) do
     {name, opts} = Keyword.pop(opts, :name)
     request(client, to(:enqueue, {type, name}, args), opts, [:once, :delay, :urgent])
   end
 
   @doc "Cancels the job that `enqueue/4` has given a name. It succeeds also if there is none."
-  @spec cancel_job(client, String.t(), key, keyword) :: :ok | error
+  @spec cancel_job(client, String.t(), key, [option]) :: :ok | error
   def cancel_job(client, type, name, opts \\ []) do
     # With a key, an attempt that a paused node runs late cannot cancel a later job of this name.
     once = Base.encode64(:erlang.md5(:erlang.term_to_binary({make_ref(), System.os_time()})))
@@ -146,17 +192,17 @@ defmodule Banyan.Client do
   ## Workflows
 
   @doc "Starts a run, unless one with this id exists."
-  @spec start_workflow(client, run, term, keyword) :: :ok | error
+  @spec start_workflow(client, run, term, [option]) :: :ok | error
   def start_workflow(client, {_, _} = run, input, opts \\ []), do: request(client, to(:start, run, input), opts, [])
 
   @doc "Sends a signal to a run, which keeps it until it is awaited. It takes the option `:once`."
-  @spec signal(client, run, String.t(), term, keyword) :: :ok | error
+  @spec signal(client, run, String.t(), term, [once_option]) :: :ok | error
   def signal(client, {_, _} = run, signal, value, opts \\ []) do
     request(client, Map.put(to(:signal, run, value), :part, signal), opts, [:once])
   end
 
   @doc "Cancels a run, which then undoes its steps."
-  @spec cancel_workflow(client, run, keyword) :: :ok | error
+  @spec cancel_workflow(client, run, [option]) :: :ok | error
   def cancel_workflow(client, {_, _} = run, opts \\ []), do: request(client, to(:cancel, run, nil), opts, [])
 
   @doc """
@@ -164,7 +210,7 @@ defmodule Banyan.Client do
 
   The error of a run has the class `:refused`. At the timeout, which may be `:infinity` here, it is `:unavailable`.
   """
-  @spec await(client, run, keyword) :: {:ok, term} | error
+  @spec await(client, run, [await_option]) :: {:ok, term} | error
   def await(client, {_, _} = run, opts \\ []) do
     if opts[:timeout] == :infinity do
       with {:error, %{class: :unavailable}} = error <- await(client, run, Keyword.put(opts, :timeout, @max_timeout)) do
@@ -178,7 +224,7 @@ defmodule Banyan.Client do
   ## Reads
 
   @doc "Returns the committed state of an entity without starting it, or `nil` if nothing is stored."
-  @spec peek(client, entity, keyword) :: {:ok, map | nil} | error
+  @spec peek(client, entity, [option]) :: {:ok, map | nil} | error
   def peek(client, {_, _} = entity, opts \\ []), do: request(client, to(:peek, entity, nil), opts, [])
 
   @doc """
@@ -190,14 +236,14 @@ defmodule Banyan.Client do
     * `:cursor` - the `:next` of the page before.
     * `:limit` - 100 by default, and 1,000 at most.
   """
-  @spec page(client, String.t(), String.t(), keyword) :: {:ok, page(%{key: String.t(), state: map})} | error
+  @spec page(client, String.t(), String.t(), [page_option]) :: {:ok, page(%{key: String.t(), state: map})} | error
   def page(client, kind, index, opts \\ []) do
     {prefix, opts} = Keyword.pop(opts, :prefix, [])
     request(client, %{op: :page, name: kind, part: index, value: prefix}, opts, [:cursor, :limit])
   end
 
   @doc "Returns a page of an entity's log. It takes `:cursor` and `:limit`, and `newest: true` to go backward."
-  @spec page_log(client, entity, String.t(), keyword) :: {:ok, page(entry)} | error
+  @spec page_log(client, entity, String.t(), [page_log_option]) :: {:ok, page(entry)} | error
   def page_log(client, {_, _} = entity, log, opts \\ []) do
     request(client, Map.put(to(:page_log, entity, nil), :part, log), opts, [:cursor, :limit, :newest])
   end
@@ -213,7 +259,7 @@ defmodule Banyan.Client do
   A subscription continues through deploys and outages. It ends with its process, with `unsubscribe/1`, or with the
   message `{:banyan, subscription, {:error, error}}` if the service can no longer answer it.
   """
-  @spec watch(client, entity, keyword) :: {:ok, subscription :: pid, map | nil} | error
+  @spec watch(client, entity, [option]) :: {:ok, subscription :: pid, map | nil} | error
   def watch(client, {_, _} = entity, opts \\ []) do
     fields = to(:watch, entity, nil)
 
@@ -231,7 +277,7 @@ defmodule Banyan.Client do
     * `:cursor` - begins after this entry.
     * `:last` - begins with this many of the latest entries, 0 to 999.
   """
-  @spec follow(client, entity, String.t(), keyword) :: {:ok, subscription :: pid} | error
+  @spec follow(client, entity, String.t(), [follow_option]) :: {:ok, subscription :: pid} | error
   def follow(client, {_, _} = entity, log, opts \\ []) do
     {from, opts} = opts |> Keyword.validate!([:cursor, :last, :timeout]) |> Keyword.split([:cursor, :last])
 

@@ -5,12 +5,16 @@ defmodule Banyan.Job do
 
     * `:args` - the argument that was enqueued. A Go struct is a map with atoms as keys.
     * `:id` - the same in all attempts. Pass it to other systems as their idempotency key.
+    * `:worker` - the module that runs the job.
     * `:attempt` - from 1. Only failures count, so a job that was interrupted or snoozed repeats a number.
   """
 
   defstruct [:id, :worker, :args, :attempt]
 
-  @type t :: %__MODULE__{id: String.t(), worker: module, args: term, attempt: pos_integer}
+  @typedoc "A job whose argument has a known type, as in `Banyan.Job.t(%{to: String.t()})`."
+  @type t(args) :: %__MODULE__{id: String.t(), worker: module, args: args, attempt: pos_integer}
+
+  @type t :: t(term)
 end
 
 defmodule Banyan.Worker do
@@ -28,6 +32,16 @@ defmodule Banyan.Worker do
   the job's timeout. A job runs at least once.
   """
 
+  @type unit :: :second | :seconds | :minute | :minutes | :hour | :hours | :day | :days | :week | :weeks
+
+  @type result ::
+          :ok
+          | {:ok, term}
+          | {:error, term}
+          | {:snooze, seconds :: number | {number, unit}}
+          | {:cancel, term}
+          | {:discard, term}
+
   @doc """
   Runs one attempt.
 
@@ -38,12 +52,8 @@ defmodule Banyan.Worker do
     * `{:discard, reason}` - the job becomes a dead letter at once.
 
   Any other result counts as `:ok`, and is logged as a warning.
+
+  A crash is logged as an error, with the `Logger` metadata `:crash_reason`, and the job's id in `:banyan_job`.
   """
-  @callback perform(Banyan.Job.t()) ::
-              :ok
-              | {:ok, term}
-              | {:error, term}
-              | {:snooze, number | {number, atom}}
-              | {:cancel, term}
-              | {:discard, term}
+  @callback perform(Banyan.Job.t()) :: result
 end

@@ -242,7 +242,8 @@ defmodule Banyan.Nodes do
     if needs_long_name?(node) do
       "cannot connect to #{node} from a node with a short name: use --name, or in a release RELEASE_DISTRIBUTION=name"
     else
-      "cannot connect to #{node}: check its name, the cookie (RELEASE_COOKIE in a release) and the port mapper"
+      "cannot connect to #{node}: check its name, the cookie (the option :cookie, or RELEASE_COOKIE in a release) " <>
+        "and the port mapper"
     end
   end
 
@@ -280,6 +281,7 @@ defmodule Banyan.Nodes do
     runner = Banyan.Runner.whereis(config.name)
     workers = if runner, do: config.workers, else: []
     hello = %{op: :hello, client: keeper, discovers: config.discovers, runner: runner, workers: workers}
+    Banyan.Cookie.set(config[:cookie], node)
 
     with true <- not needs_long_name?(node) and Node.connect(node),
          {:ok, %{status: status, nodes: peers}} <- GenServer.call({:banyan_gateway, node}, hello, :infinity) do
