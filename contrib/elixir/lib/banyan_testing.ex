@@ -16,14 +16,71 @@ defmodule Banyan.Testing do
   Each test has its own stubs and jobs. It shares them with the processes that it starts, and with
   `async: false` with all processes.
 
-  Values do not pass through Go, so neither their keys nor their types are checked or converted.
+  A request that every service refuses, such as one with a negative delay or an empty key, returns the service's
+  `:invalid` error and reaches no stub. Values do not pass through Go, so their keys, types and stored size are not
+  checked, and nothing is converted. Any cursor, and any name of a kind, job type or workflow, is accepted.
+
+  ## Options
+
+    * `:client` - the name of the client. Required.
+    * `:import` - `true`, the default, imports all functions of this module, and `false` imports none. A list is passed
+      to `import/2`, as in `import: [only: [stub: 3]]`.
+
+  ## With Mox and Oban
+
+  `Mox` also exports `stub/3`, and `use Oban.Testing` defines `perform_job`, `all_enqueued`, `assert_enqueued` and
+  `refute_enqueued`. Next to either, turn the import off and call this module by name:
+
+      use Oban.Testing, repo: MyApp.Repo
+      use Banyan.Testing, client: Shop, import: false
+      import Mox
+
+      test "a signup sends a mail" do
+        Banyan.Testing.stub(Shop, :call, fn {"account", "ann"}, _message -> {:ok, true} end)
+        :ok = MyApp.sign_up("ann")
+        Banyan.Testing.assert_enqueued(Shop, type: "mail")
+      end
   """
 
   alias Banyan.{Request, Sandbox}
 
   @compile {:no_warn_undefined, ExUnit.Assertions}
 
-  @type job :: %{type: String.t(), args: term, name: term, once: term, delay: non_neg_integer, urgent: boolean}
+  @typedoc "A job that a test has enqueued. An integer in `:name` or `:once` is stored as its decimal digits."
+  @type job :: %{
+          type: String.t(),
+          args: term,
+          name: String.t() | nil,
+          once: String.t() | nil,
+          delay: non_neg_integer,
+          urgent: boolean
+        }
+
+  @typedoc "A condition on a field of `t:job/0`."
+  @type filter ::
+          {:type, String.t() | atom}
+          | {:args, term}
+          | {:name, Banyan.Client.key() | nil}
+          | {:once, Banyan.Client.key() | nil}
+          | {:delay, non_neg_integer}
+          | {:urgent, boolean}
+
+  @type perform_option :: {:id, String.t()} | {:attempt, pos_integer}
+
+  @typedoc "A function of `Banyan.Client` that takes a stub."
+  @type stubbed ::
+          :call
+          | :cast
+          | :rpc
+          | :enqueue
+          | :cancel_job
+          | :start_workflow
+          | :signal
+          | :cancel_workflow
+          | :await
+          | :peek
+          | :page
+          | :page_log
 
   @arities [
     call: 2,
@@ -44,7 +101,7 @@ defmodule Banyan.Testing do
     client = Keyword.fetch!(opts, :client)
 
     quote do
-      import Banyan.Testing
+      unquote(imports(Keyword.get(opts, :import, true)))
 
       setup context do
         test = self()
@@ -54,6 +111,14 @@ defmodule Banyan.Testing do
     end
   end
 
+  defp imports(true), do: quote(do: import(Banyan.Testing))
+  defp imports(false), do: nil
+  defp imports(opts) when is_list(opts), do: quote(do: import(Banyan.Testing, unquote(opts)))
+
+  defp imports(other) do
+    raise ArgumentError, ":import must be true, false or a list of options for import/2, got: #{Macro.to_string(other)}"
+  end
+
   @doc """
   Makes a function of `Banyan.Client` return what `stub` returns. The stub takes the same arguments without the client,
   and with or without the options.
@@ -61,7 +126,7 @@ defmodule Banyan.Testing do
   A function without a stub raises, except that `enqueue` and `cancel_job` succeed, and logs are empty. `watch` uses the
   stub of `:peek`. A subscription sends nothing, so the test can send its messages.
   """
-  @spec stub(Banyan.Client.client(), atom, function) :: :ok
+  @spec stub(Banyan.Client.client(), stubbed, function) :: :ok
   def stub(client, function, stub) do
     arity = @arities[function] || raise ArgumentError, "stub one of #{inspect(Keyword.keys(@arities))}"
 
@@ -88,14 +153,14 @@ defmodule Banyan.Testing do
   The filter has fields of `t:job/0`. A map in `:args` matches if the job has at least its keys and values, whether the
   keys are atoms or strings.
   """
-  @spec all_enqueued(Banyan.Client.client(), keyword) :: [job]
+  @spec all_enqueued(Banyan.Client.client(), [filter]) :: [job]
   def all_enqueued(client, filter \\ []) do
     filter = filter |> Keyword.validate!([:type, :args, :name, :once, :delay, :urgent]) |> Map.new(&criterion/1)
     client |> Sandbox.command!(:jobs) |> Enum.filter(&matches?(&1, filter))
   end
 
   @doc "Returns the oldest job that matches the filter of `all_enqueued/2`, or fails the test."
-  @spec assert_enqueued(Banyan.Client.client(), keyword) :: job
+  @spec assert_enqueued(Banyan.Client.client(), [filter]) :: job
   def assert_enqueued(client, filter) do
     case all_enqueued(client, filter) do
       [job | _] -> job
@@ -104,7 +169,7 @@ defmodule Banyan.Testing do
   end
 
   @doc "Fails the test if a job matches the filter of `all_enqueued/2`."
-  @spec refute_enqueued(Banyan.Client.client(), keyword) :: :ok
+  @spec refute_enqueued(Banyan.Client.client(), [filter]) :: :ok
   def refute_enqueued(client, filter \\ []) do
     case all_enqueued(client, filter) do
       [] -> :ok
@@ -117,7 +182,7 @@ defmodule Banyan.Testing do
 
   Pass `args` as Go would: a struct has all its fields, with atoms as keys.
   """
-  @spec perform_job(module, term, keyword) :: term
+  @spec perform_job(module, term, [perform_option]) :: term
   def perform_job(worker, args, opts \\ []) do
     opts = Keyword.validate!(opts, id: "test-#{System.unique_integer([:positive])}", attempt: 1)
     worker.perform(struct!(Banyan.Job, [worker: worker, args: args] ++ opts))
