@@ -3,6 +3,8 @@
 // Command banyan creates Banyan services, and inspects and manages running clusters.
 //
 //	banyan alarms    list active alarms
+//	banyan audit     list who changed or exported what
+//	banyan backup    list, read, compare and retire backups
 //	banyan call      call a function on a node
 //	banyan db        inspect, back up, restore, upgrade and recover the database
 //	banyan dead      list, retry and discard dead letters
@@ -27,6 +29,7 @@
 //	banyan trace     show the messages that one process handles
 //	banyan tree      print supervision trees
 //	banyan version   print the version or commit
+//	banyan workflow  list, inspect and repair workflow runs
 //
 // Commands that query a cluster connect to it as a temporary hidden node. They need the cluster's cookie, and its
 // certificates if it uses TLS. Results go to standard output, as a table or as JSON with stable field names. Errors go

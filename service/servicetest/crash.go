@@ -51,6 +51,8 @@ const (
 //     client would.
 //   - While a node is down, [Cluster.On], [Cluster.Serve], [Cluster.Do] and [Cluster.Service] use the next node
 //     instead, as a load balancer would. Call On for each call: the crash cancels the contexts of its node.
+//   - To test a retry, call from the entity's own node, which [Cluster.Where] returns. Then the caller crashes too, and
+//     cannot learn the outcome.
 //   - Reset fakes and other variables of the test at the start of scenario, since all runs share them.
 //   - Do not kill or restart nodes in scenario.
 //   - Go cannot stop a goroutine. A handler that is running at the crash continues, and so do its own calls to fakes.
