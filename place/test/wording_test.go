@@ -34,8 +34,7 @@ func (blowFuse) Cast(*fuse, *banyan.Self) error { panic("blown") }
 
 func init() {
 	banyan.RegisterCall[lightFuse]("%light_fuse")
-	banyan.RegisterCast[blowFuse]("%blow_fuse")
-	place.RegisterReminder[blowFuse]("blow_fuse")
+	place.RegisterReminder[blowFuse]("%blow_fuse")
 	fuses = place.Entities("fuse", func(ctx context.Context, self *banyan.Self) (*fuse, error) {
 		if place.Key(self) == "slow" {
 			pass(time.Minute)
@@ -57,7 +56,7 @@ func TestMessagesUseTheUsersTerms(t *testing.T) {
 	}, fuses, logger)
 
 	text := log.String() + "\n" + slow.Error()
-	for _, want := range []string{"last_message=post", "last_message=reminder", "the entity restarts", "check its constructor"} {
+	for _, want := range []string{"handler of a post panicked", "last_message=reminder", "the entity restarts", "check its constructor"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("missing %q in:\n%s", want, text)
 		}
