@@ -30,6 +30,7 @@ var releases = map[string]int{
 	"6fe7244":  131,
 	"f29c4384": 217,
 	"00f144bd": 234,
+	"47d429b8": 247,
 }
 
 // TestReleasedInterface checks the flags, environment variables, exit codes and HTTP responses of every release. Each

@@ -34,6 +34,7 @@ var releases = map[string]int{
 	"6fe7244":  1047,
 	"f29c4384": 1498,
 	"00f144bd": 1993,
+	"47d429b8": 2077,
 }
 
 // TestReleasedCommandLine checks the commands, argument counts, flags, defaults and exit codes of every release. Each
