@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
+	"github.com/banyan-go/banyan/internal/errno"
 )
 
 // verdict is what was found out about a rival, another instance of this node's name.
@@ -36,7 +37,7 @@ func (c *Cluster) ask(ctx context.Context, r rival) verdict {
 	}
 	var ne net.Error
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET):
+	case errno.Is(err, syscall.ECONNREFUSED, syscall.ECONNRESET):
 		return gone
 	case errors.As(err, &ne) && ne.Timeout():
 		return silent

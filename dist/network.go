@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist/internal/socket"
+	"github.com/banyan-go/banyan/internal/errno"
 )
 
 // Network makes the connections that links run over. Its methods may be called from any goroutine.
@@ -55,7 +56,7 @@ func (TCP) Dial(ctx context.Context, addr string) (net.Conn, error) {
 // than the one that its nodes and its port mapper listen at, 127.0.1.1 on Debian, or ::1.
 func ownLoopback(addr string, err error) (here string, ok bool) {
 	var failed *net.OpError
-	if !errors.Is(err, syscall.ECONNREFUSED) || !errors.As(err, &failed) {
+	if !errno.Is(err, syscall.ECONNREFUSED) || !errors.As(err, &failed) {
 		return "", false
 	}
 	tried, isTCP := failed.Addr.(*net.TCPAddr)

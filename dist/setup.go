@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"runtime"
 	"syscall"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/internal/errno"
 )
 
 // side is what we say of ourselves to a peer, with a challenge of its own for each handshake.
@@ -85,7 +87,8 @@ func writeMessage(w io.Writer, msgs ...[]byte) error {
 // isEOF reports whether err means that the peer closed the connection.
 func isEOF(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.ErrClosedPipe) ||
-		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		errno.Is(err, syscall.ECONNRESET, syscall.EPIPE) ||
+		runtime.GOOS == "windows" && errno.Is(err, syscall.ECONNABORTED) // after a write to a closed peer
 }
 
 // up puts a link in the table and tells the runtime. old is the link that it replaces, which has been told to end; with

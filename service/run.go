@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/errno"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -267,7 +268,7 @@ func inUse(err error, setting string) error {
 		return fmt.Errorf("%w: a node with this name is already running on this machine: stop it, or set a different -%s", err, setting)
 	case setting == "node": // its errors name what they are about
 		return err
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errno.Is(err, syscall.EADDRINUSE):
 		return fmt.Errorf("%w: stop the program that uses the address, or set a different -%s", err, setting)
 	}
 	return fmt.Errorf("-%s: %w", setting, err)

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/banyan-go/banyan/internal/errno"
 )
 
 // OfIO classifies the errors of networks, files, other programs and database drivers by their types. For any other
@@ -56,8 +58,8 @@ func isTransient(err error) bool {
 	case *url.Error:
 		return e.Op != "parse"
 	case syscall.Errno:
-		return e.Timeout() || e == syscall.ECONNREFUSED || e == syscall.ECONNRESET || e == syscall.ECONNABORTED ||
-			e == syscall.EPIPE || e == syscall.EINTR
+		return e.Timeout() || errno.Is(e, syscall.ECONNREFUSED, syscall.ECONNRESET, syscall.ECONNABORTED,
+			syscall.EPIPE, syscall.EINTR, syscall.ETIMEDOUT)
 	case sqlError:
 		return slices.ContainsFunc([]string{"08", "40", "53", "55P", "57"}, func(class string) bool {
 			return strings.HasPrefix(e.SQLState(), class)

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package errno matches socket errors on all operating systems.
+//
+// On Windows, constants such as syscall.ECONNREFUSED are values that Go invents. Sockets return Winsock and Win32 codes
+// instead, which errors.Is does not match with them.
+package errno
+
+import (
+	"errors"
+	"runtime"
+	"slices"
+	"syscall"
+)
+
+// windowsCodes lists the codes that Windows returns for each POSIX error. Package syscall names only some of them.
+var windowsCodes = map[syscall.Errno][]syscall.Errno{
+	syscall.EADDRINUSE:   {10048},           // WSAEADDRINUSE
+	syscall.ECONNABORTED: {10053, 1236},     // WSAECONNABORTED, ERROR_CONNECTION_ABORTED
+	syscall.ECONNREFUSED: {10061, 1225},     // WSAECONNREFUSED, ERROR_CONNECTION_REFUSED
+	syscall.ECONNRESET:   {10054, 64},       // WSAECONNRESET, ERROR_NETNAME_DELETED
+	syscall.EINTR:        {10004},           // WSAEINTR
+	syscall.EPIPE:        {10058, 109, 232}, // WSAESHUTDOWN, ERROR_BROKEN_PIPE, ERROR_NO_DATA
+	syscall.ETIMEDOUT:    {10060},           // WSAETIMEDOUT
+}
+
+// Is is like errors.Is for any of the targets. On Windows it also matches their equivalents in windowsCodes.
+func Is(err error, targets ...syscall.Errno) bool { return is(runtime.GOOS, err, targets) }
+
+func is(goos string, err error, targets []syscall.Errno) bool {
+	matches := func(code syscall.Errno) bool { return errors.Is(err, code) }
+	for _, target := range targets {
+		if matches(target) || goos == "windows" && slices.ContainsFunc(windowsCodes[target], matches) {
+			return true
+		}
+	}
+	return false
+}
