@@ -100,7 +100,11 @@ func number(stack string) string {
 	return h
 }
 
+// bubbleOf returns the number of the synctest bubble in a header, or "" if there is none. Profiler labels may follow
+// the number, inside or after the brackets.
 func bubbleOf(header string) string {
-	_, b, _ := strings.Cut(header, "synctest bubble ")
-	return strings.TrimRight(b, "]:")
+	state, _, _ := strings.Cut(header, "]")
+	state, _, _ = strings.Cut(state, " labels:")
+	_, bubble, _ := strings.Cut(state, "synctest bubble ")
+	return bubble
 }
