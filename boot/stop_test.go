@@ -65,8 +65,7 @@ func TestTreesStopInOrder(t *testing.T) {
 
 func TestPort(t *testing.T) {
 	group := harness.New(t)
-	t.Setenv("HOME", group.Dir)
-	t.Setenv("XDG_CACHE_HOME", group.Dir)
+	harness.SetHome(t, group.Dir)
 	port := group.Port()
 	harness.Check(t, serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, port, func(self *banyan.Self) error {
 		return cmp.Or(harness.Listens(port)(self), banyan.ErrNormal)

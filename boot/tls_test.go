@@ -48,8 +48,7 @@ func writeTLSFiles(t *testing.T, dir string) string {
 
 func TestTLS(t *testing.T) {
 	group := harness.New(t)
-	t.Setenv("HOME", group.Dir)
-	t.Setenv("XDG_CACHE_HOME", group.Dir)
+	harness.SetHome(t, group.Dir)
 	file, epmd := writeTLSFiles(t, group.Dir), group.Port()
 	start := func(name, cluster, file string) *banyan.Node {
 		members, err := Start(t.Context(), Config{Name: name, Cluster: cluster, EPMDPort: epmd, TLS: file})

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -437,6 +438,9 @@ func TestOutcome(t *testing.T) {
 
 // TestOneProcessAtATime: a folder that is open is not opened again, whatever it is called; and only its owner can read it.
 func TestOneProcessAtATime(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has neither flock nor permission bits")
+	}
 	dir := t.TempDir()
 	d, err := Open(dir)
 	if err != nil {

@@ -6,20 +6,23 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 func TestCookieFile(t *testing.T) {
 	home := t.TempDir()
-	t.Setenv("HOME", home)
+	harness.SetHome(t, home)
 	path := filepath.Join(home, ".erlang.cookie")
 	made, err := Config{}.cookie()
 	if err != nil || len(made) != 20 || strings.ToUpper(made) != made {
 		t.Fatal(made, err)
 	}
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm() != 0o400 {
+	if err != nil || runtime.GOOS != "windows" && info.Mode().Perm() != 0o400 {
 		t.Fatal(info, err)
 	}
 	if again, err := (Config{}).cookie(); err != nil || again != made {
@@ -33,11 +36,14 @@ func TestCookieFile(t *testing.T) {
 	if c, err := (Config{CookieFile: own}).cookie(); err != nil || c != "abc def" {
 		t.Error(c, err)
 	}
-	os.Chmod(own, 0o640)
-	if _, err := (Config{CookieFile: own}).cookie(); err == nil || !strings.Contains(err.Error(), "chmod 400") {
+	if _, err := (Config{CookieFile: filepath.Join(home, "none")}).cookie(); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
-	if _, err := (Config{CookieFile: filepath.Join(home, "none")}).cookie(); !errors.Is(err, os.ErrNotExist) {
+	if runtime.GOOS == "windows" {
+		return // it has no permission bits
+	}
+	os.Chmod(own, 0o640)
+	if _, err := (Config{CookieFile: own}).cookie(); err == nil || !strings.Contains(err.Error(), "chmod 400") {
 		t.Error(err)
 	}
 	os.Chmod(own, 0o440) // a secret that Kubernetes mounts for a group

@@ -63,7 +63,7 @@ func startErlang(t testing.TB, alive string, epmdPort int, cookie string, args .
 	e := &erlang{name: banyan.Atom(alive + "@127.0.0.1"), lines: make(chan string, 100), errs: new(erltest.Output)}
 	e.cmd = exec.Command("erl", "-noshell", "-name", string(e.name), "-setcookie", cookie,
 		"-kernel", "logger_level", "error", "-eval",
-		fmt.Sprintf(`{ok, M, B} = compile:file("%s", [binary]), code:load_binary(M, "banyan_peer", B), banyan_peer:main().`, src))
+		fmt.Sprintf(`{ok, M, B} = compile:file(%q, [binary]), code:load_binary(M, "banyan_peer", B), banyan_peer:main().`, src))
 	e.cmd.Args = append(e.cmd.Args, args...)
 	e.cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "ERL_EPMD_PORT="+strconv.Itoa(epmdPort), "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_CRASH_DUMP_SECONDS=0")
 	e.cmd.Stderr = e.errs

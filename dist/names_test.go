@@ -32,9 +32,7 @@ func finds(t *testing.T, e *EPMD, host, name string, port int) {
 
 // Who is the daemon at one address is found there, and the nodes of its host register as ever.
 func TestDaemonAtOneAddress(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("127.0.0.2 is no address of this machine")
-	}
+	needs.Loopback(t, "127.0.0.2")
 	e := &EPMD{Port: freePort(t), Listen: "127.0.0.2"}
 	known(t, e, "a", 1111)
 	known(t, &EPMD{Port: e.Port}, "b", 2222)

@@ -358,7 +358,7 @@ func TestTLSConfigErrors(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	base := fmt.Sprintf(`{certfile, "%s"}, {keyfile, "%s"}, {cacertfile, "%s"}`, good.CertFile, good.KeyFile, good.CAFile)
+	base := fmt.Sprintf(`{certfile, %q}, {keyfile, %q}, {cacertfile, %q}`, good.CertFile, good.KeyFile, good.CAFile)
 	for text, want := range map[string]string{
 		"[{server,[" + base + "]},{client,[" + base + "]}].":                                               "",
 		"[{server,[" + base + ",{depth,2},{dhfile,\"x\"}]},{client,[" + base + "]}].":                      "",

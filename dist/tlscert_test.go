@@ -105,7 +105,7 @@ func (c *TLS) optFile(t testing.TB, more string) string {
 	if !strings.Contains(more, "1.3") { // which OTP takes for 1.2 alone
 		more += ", {secure_renegotiate, true}"
 	}
-	o := fmt.Sprintf(`[{certfile, "%s"}, {keyfile, "%s"}, {cacertfile, "%s"}, {verify, verify_peer}%s`, c.CertFile, c.KeyFile, c.CAFile, more)
+	o := fmt.Sprintf(`[{certfile, %q}, {keyfile, %q}, {cacertfile, %q}, {verify, verify_peer}%s`, c.CertFile, c.KeyFile, c.CAFile, more)
 	name := filepath.Join(t.TempDir(), "ssl_dist.conf")
 	if err := os.WriteFile(name, []byte("% for both\n[{server, "+o+", {fail_if_no_peer_cert, true}]},\n {client, "+o+"]}].\n"), 0o600); err != nil {
 		t.Fatal(err)

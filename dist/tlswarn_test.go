@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 func TestFirstToExpire(t *testing.T) {
@@ -23,6 +25,7 @@ func TestFirstToExpire(t *testing.T) {
 }
 
 func TestExposedKeyIsLogged(t *testing.T) {
+	needs.FileModes(t)
 	cfg := newAuthority(t).good(t, "a", "h")
 	var logged strings.Builder
 	k, err := newKeyring(*cfg, "", slog.New(slog.NewTextHandler(&logged, nil)))

@@ -29,6 +29,7 @@ const sampleBackup = "../place/testdata/format-4.backup"
 func fakeCheck(t *testing.T, f checkFunc) *parts {
 	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
+	t.Setenv("TMP", tmp) // for Windows
 	t.Cleanup(func() {
 		if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 			t.Errorf("the temporary directory has %v, %v", left, err)

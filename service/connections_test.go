@@ -20,7 +20,7 @@ import (
 
 func TestConnectionsAreLimited(t *testing.T) {
 	group := harness.New(t)
-	t.Setenv("HOME", group.Dir)
+	harness.SetHome(t, group.Dir)
 	address := func() string { return fmt.Sprint("127.0.0.1:", group.Port()) }
 	web, tcp, admin := address(), address(), address()
 	args := []string{"-data", t.TempDir(), "-http", web, "-tcp", tcp, "-admin", admin, "-epmd", fmt.Sprint(group.Port()),

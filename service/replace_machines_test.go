@@ -23,6 +23,7 @@ import (
 // same ports.
 func TestReplaceEveryMachine(t *testing.T) {
 	needs.Time(t)
+	needs.Loopback(t, "127.0.0.61")
 	t.Parallel()
 	page, err := os.ReadFile("../docs/operations.md")
 	harness.Check(t, err)

@@ -34,7 +34,7 @@ func TestStopWaitsForSockets(t *testing.T) {
 		linger(r.Context(), conn)
 	}
 	group := harness.New(t)
-	t.Setenv("HOME", group.Dir)
+	harness.SetHome(t, group.Dir)
 	web, tcp := fmt.Sprint("127.0.0.1:", group.Port()), fmt.Sprint("127.0.0.1:", group.Port())
 	args := []string{"-data", t.TempDir(), "-http", web, "-tcp", tcp, "-epmd", fmt.Sprint(group.Port()), "-http-stop-timeout", "1m"}
 	ctx, stop := context.WithCancel(t.Context())

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -58,6 +59,7 @@ func TestWarningsOfABadRelease(t *testing.T) {
 }
 
 func TestExposedUsersFileIsLogged(t *testing.T) {
+	needs.FileModes(t)
 	t.Parallel()
 	users := writeFile(t, "ann operator 0123456789abcdef")
 	if err := os.Chmod(users, 0o644); err != nil {

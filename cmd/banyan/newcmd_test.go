@@ -37,7 +37,7 @@ func TestNew(t *testing.T) {
 		t.Error("Kubernetes takes no name that ends with -: ", err)
 	}
 	out, err := run("shop")
-	if err != nil || !strings.Contains(out, "shop/main.go") {
+	if err != nil || !strings.Contains(out, filepath.Join("shop", "main.go")) {
 		t.Fatal(out, err)
 	}
 	if text, err := os.ReadFile("shop/go.mod"); err != nil || !strings.HasPrefix(string(text), "module example/shop\n") {

@@ -124,6 +124,7 @@ func (w *webTier) do(command string) {
 
 func TestDeployAndPause(t *testing.T) {
 	needs.Time(t)
+	needs.Signals(t)
 	c := startShop(t, 3)
 	web := &webTier{t: t, jobs: map[string]map[string]bool{"enqueued": {}, "ran": {}}}
 	for _, name := range []string{"web1", "web2"} {
@@ -141,9 +142,9 @@ func TestDeployAndPause(t *testing.T) {
 
 	web.do("once")
 	<-time.After(time.Second)
-	c.Nodes[0].Signal(syscall.SIGSTOP)
+	c.Nodes[0].Pause()
 	<-time.After(15 * time.Second) // longer than the timeout of a request
-	c.Nodes[0].Signal(syscall.SIGCONT)
+	c.Nodes[0].Resume()
 	harness.Check(t, c.Ready(t.Context()))
 	web.do("stop")
 

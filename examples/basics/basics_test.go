@@ -24,6 +24,7 @@ type terminals struct {
 
 func open(t *testing.T, dir string) *terminals {
 	needs.Time(t)
+	needs.Signals(t)
 	program := harness.Build(t, "./"+dir)
 	group := harness.New(t)
 	command := harness.Cmd(program).WithEnv("HOME="+group.Dir, "XDG_CACHE_HOME="+group.Dir, fmt.Sprint("ERL_EPMD_PORT=", group.Port()))

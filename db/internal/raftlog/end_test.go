@@ -3,6 +3,7 @@
 package raftlog
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -48,8 +49,17 @@ func TestEndOfTheLog(t *testing.T) {
 // copyLog copies an open store, with another end of its newest log.
 func copyLog(t *testing.T, from, to string, damage func(b []byte, end int) []byte) {
 	t.Helper()
-	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+	files, err := os.ReadDir(from)
+	if err := errors.Join(err, os.Mkdir(to, 0o700)); err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range files {
+		if f.Name() == "LOCK" { // on Windows, pebble opens it exclusively
+			continue
+		}
+		if err := vfs.Copy(vfs.Default, filepath.Join(from, f.Name()), filepath.Join(to, f.Name())); err != nil {
+			t.Fatal(err)
+		}
 	}
 	logs, err := filepath.Glob(filepath.Join(to, "*.log"))
 	if err != nil || len(logs) == 0 {

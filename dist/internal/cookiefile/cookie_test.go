@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 
@@ -18,7 +19,7 @@ import (
 func TestCookiePlaces(t *testing.T) {
 	home := t.TempDir()
 	config := filepath.Join(home, "settings")
-	t.Setenv("HOME", home)
+	harness.SetHome(t, home)
 	t.Setenv("XDG_CONFIG_HOME", config)
 	places, err := cookiePlaces()
 	if err != nil || len(places) != 2 || places[0] != filepath.Join(home, ".erlang.cookie") {
@@ -36,13 +37,12 @@ func TestCookiePlaces(t *testing.T) {
 	if _, err := os.Stat(places[0]); !errors.Is(err, os.ErrNotExist) {
 		t.Error("one was made in the first place:", err)
 	}
-	t.Setenv("HOME", "/") // as in many containers
+	harness.SetHome(t, "/") // as in many containers
 	if places, err := cookiePlaces(); err != nil || filepath.Dir(places[0]) != filepath.Clean("/") {
 		t.Error(places, err)
 	}
-	t.Setenv("HOME", "")
-	t.Setenv("XDG_CONFIG_HOME", "")
-	if _, err := User(false); runtime.GOOS != "windows" && err == nil {
+	harness.SetHome(t, "")
+	if _, err := User(false); err == nil {
 		t.Error("a cookie of nobody")
 	}
 }

@@ -19,7 +19,10 @@ import (
 func TestElixirClient(t *testing.T) { mixTest(t, "--exclude", "faults") }
 
 // TestElixirClientWithFaults runs those that stop, kill and pause nodes.
-func TestElixirClientWithFaults(t *testing.T) { mixTest(t, "--only", "faults") }
+func TestElixirClientWithFaults(t *testing.T) {
+	needs.Signals(t)
+	mixTest(t, "--only", "faults")
+}
 
 func mixTest(t *testing.T, args ...string) {
 	needs.Time(t)
@@ -60,9 +63,9 @@ func obey(t *testing.T, c *harness.Cluster, command []string) {
 	case "start":
 		harness.Check(t, c.Up(t.Context()))
 	case "pause":
-		n.Signal(syscall.SIGSTOP)
+		n.Pause()
 	case "continue":
-		n.Signal(syscall.SIGCONT)
+		n.Resume()
 		harness.Check(t, c.Ready(t.Context()))
 	}
 	harness.Check(t, os.WriteFile(command[2], nil, 0o600))

@@ -46,7 +46,8 @@ func TLSFile(t testing.TB, hosts ...string) (optFile string) {
 	dir := t.TempDir()
 	ca, caKey := certificate(t, dir, "ca", nil, nil, nil)
 	certificate(t, dir, "node", ca, caKey, hosts)
-	side := fmt.Sprintf(`{certfile, "%[1]s/node.pem"}, {keyfile, "%[1]s/node.key"}, {cacertfile, "%[1]s/ca.pem"}, {verify, verify_peer}`, dir)
+	side := fmt.Sprintf(`{certfile, "%[1]s/node.pem"}, {keyfile, "%[1]s/node.key"}, {cacertfile, "%[1]s/ca.pem"}, {verify, verify_peer}`,
+		filepath.ToSlash(dir)) // a backslash would start an escape sequence
 	optFile = filepath.Join(dir, "dist.conf")
 	text := "[{server, [" + side + ", {fail_if_no_peer_cert, true}]},\n {client, [" + side + "]}].\n"
 	if err := os.WriteFile(optFile, []byte(text), 0o600); err != nil {

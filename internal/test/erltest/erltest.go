@@ -48,7 +48,7 @@ func Start(t testing.TB, alive string, epmdPort int, cookie string, args ...stri
 // Command writes the source of a module to dir, and returns a command for a node that runs its function main.
 func Command(dir, name, cookie, module string, source []byte, args ...string) (harness.Command, error) {
 	src := filepath.Join(dir, module+".erl")
-	run := fmt.Sprintf(`{ok, M, B} = compile:file("%s", [binary]), code:load_binary(M, "%s", B), M:main().`, src, module)
+	run := fmt.Sprintf(`{ok, M, B} = compile:file(%q, [binary]), code:load_binary(M, "%s", B), M:main().`, src, module)
 	args = append([]string{"-noshell", "-name", name, "-setcookie", cookie, "-kernel", "logger_level", "error",
 		"-kernel", "inet_dist_use_interface", "{127,0,0,1}", "-eval", run}, args...)
 	return harness.Cmd("erl", args...), os.WriteFile(src, source, 0o600)

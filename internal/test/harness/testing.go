@@ -33,6 +33,16 @@ func New(t testing.TB) *Group {
 	return g
 }
 
+// SetHome moves the user's home, cache and configuration directories into dir for the rest of the test.
+func SetHome(t testing.TB, dir string) {
+	for _, name := range []string{
+		"HOME", "XDG_CACHE_HOME", "XDG_CONFIG_HOME",
+		"USERPROFILE", "LocalAppData", "AppData", // Windows
+	} {
+		t.Setenv(name, dir)
+	}
+}
+
 // Start starts a process in a new group.
 func Start(t testing.TB, c Command) *Process {
 	t.Helper()

@@ -65,7 +65,7 @@ func peer(t *testing.T, alive string, epmdPort int, args ...string) *erltest.Nod
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := e.Eval(t, fmt.Sprintf(`{ok, M, B} = compile:file("%s", [binary]), {module, M} = code:load_binary(M, "interop", B), interop:start()`, src)); got != "ok" {
+	if got := e.Eval(t, fmt.Sprintf(`{ok, M, B} = compile:file(%q, [binary]), {module, M} = code:load_binary(M, "interop", B), interop:start()`, src)); got != "ok" {
 		t.Fatal(got)
 	}
 	return e

@@ -27,7 +27,7 @@ func Commit(t testing.TB, commit string) string {
 		return out
 	}
 	root := strings.TrimSpace(string(output("rev-parse", "--show-toplevel")))
-	archive := output("-C", root, "archive", "--format=zip", "-0", commit)
+	archive := output("-C", root, "-c", "core.autocrlf=false", "archive", "--format=zip", "-0", commit)
 	files, err := zip.NewReader(bytes.NewReader(archive), int64(len(archive)))
 	if err != nil {
 		t.Fatal(err)

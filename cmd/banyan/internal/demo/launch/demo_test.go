@@ -82,7 +82,9 @@ func options(t *testing.T, out *output) Options {
 	if testing.Short() {
 		t.Skip("starts processes and takes seconds")
 	}
-	t.Setenv("TMPDIR", t.TempDir())
+	tmp := t.TempDir()
+	t.Setenv("TMPDIR", tmp)
+	t.Setenv("TMP", tmp) // for Windows
 	return Options{Dir: texts(t), Nodes: 3, Shards: 5, Workers: 2, Readers: 1, HTTP: "127.0.0.1:0", Out: out,
 		Env: []string{"BANYAN_DEMO_TEST=1"}}
 }
