@@ -24,23 +24,27 @@ import (
 // listed is what go list tells of a package.
 type listed struct {
 	ImportPath, Dir string
+	ForTest         string
 	GoFiles, Deps   []string
 	ImportMap       map[string]string
 	Module          *struct{ Main bool }
 }
 
-// TestTypesElsewhere checks the types of all packages as macOS and Windows have them. To compile them would take
-// minutes, and what differs between systems are names and types.
+// TestTypesElsewhere type-checks all packages and their tests for macOS and Windows. Compiling them would take minutes,
+// and only names and types differ between systems. .ci/run selects it by name.
 func TestTypesElsewhere(t *testing.T) {
 	needs.Time(t)
 	for _, system := range []string{"darwin/arm64", "windows/amd64"} {
 		t.Run(system, func(t *testing.T) {
-			built, errs := checkTypes(t, system)
+			built, errs := checkTypes(t, system, "-test")
 			for _, err := range errs {
 				t.Error(err)
 			}
 			if len(built) < 50 {
 				t.Errorf("only %d packages of this module were checked", len(built))
+			}
+			if len(errs) == 0 && !slices.Contains(built, module+"/banyantest_test ["+module+"/banyantest.test]") {
+				t.Error("the tests were not checked")
 			}
 		})
 	}
@@ -62,10 +66,11 @@ func Test32BitTargetsFailWithOneMessage(t *testing.T) {
 }
 
 // checkTypes type-checks this module for a GOOS/GOARCH pair, and returns the packages that would build and the errors
-// of the others. Like go build, it skips a package if one of its dependencies has errors.
-func checkTypes(t *testing.T, system string) (built []string, errs []error) {
+// of the others. Like go build, it skips a package if one of its dependencies has errors. flags are for go list.
+func checkTypes(t *testing.T, system string, flags ...string) (built []string, errs []error) {
 	goos, goarch, _ := strings.Cut(system, "/")
-	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,Deps,ImportMap,Module", "./...")
+	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,ForTest,GoFiles,Deps,ImportMap,Module")
+	list.Args = slices.Concat(list.Args, flags, []string{"./..."})
 	list.Dir = root
 	list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
 	list.Stderr = os.Stderr
@@ -86,7 +91,13 @@ func checkTypes(t *testing.T, system string) (built []string, errs []error) {
 		if p.ImportPath == "unsafe" || slices.ContainsFunc(p.Deps, func(dep string) bool { return failed[dep] }) {
 			continue
 		}
+		if strings.HasSuffix(p.ImportPath, ".test") { // the generated main package of a test
+			continue
+		}
 		own := p.Module != nil && p.Module.Main
+		// "p [q.test]" is a copy of p for the tests of q. Its function bodies are new only if it has those tests.
+		path, _, _ := strings.Cut(p.ImportPath, " ")
+		repeated := p.ForTest != "" && p.ForTest != strings.TrimSuffix(path, "_test")
 		fset := token.NewFileSet()
 		files := make([]*ast.File, 0, len(p.GoFiles))
 		for _, name := range p.GoFiles {
@@ -97,7 +108,7 @@ func checkTypes(t *testing.T, system string) (built []string, errs []error) {
 			files = append(files, f)
 		}
 		config := types.Config{
-			IgnoreFuncBodies: !own,
+			IgnoreFuncBodies: !own || repeated,
 			FakeImportC:      true,
 			Sizes:            types.SizesFor("gc", goarch),
 			Importer:         importMap{known, p.ImportMap},
@@ -107,7 +118,7 @@ func checkTypes(t *testing.T, system string) (built []string, errs []error) {
 				}
 			},
 		}
-		known[p.ImportPath], _ = config.Check(p.ImportPath, fset, files, nil) // config.Error collects the errors
+		known[p.ImportPath], _ = config.Check(path, fset, files, nil) // config.Error collects the errors
 		if own && !failed[p.ImportPath] {
 			built = append(built, p.ImportPath)
 		}
