@@ -31,7 +31,8 @@ var (
 	ErrStateTooLarge = codec.ErrTooLarge
 	// ErrKeyReused is returned when a call's [Once] key was already used with a different message.
 	ErrKeyReused = errors.New("the idempotency key was used for another message")
-	// ErrInvalidKey is returned when a call's [Once] key is longer than 255 bytes.
+	// ErrInvalidKey is returned when a call's [Once] key is longer than 255 bytes, and when service.Once
+	// finds a malformed or repeated Idempotency-Key header.
 	ErrInvalidKey = errors.New("invalid idempotency key")
 	// ErrInvalidEntityKey is returned when an entity key is empty, is not valid UTF-8, or exceeds 200 bytes.
 	ErrInvalidEntityKey = errors.New("invalid key")

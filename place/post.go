@@ -29,7 +29,7 @@ import (
 //
 //   - In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post commits with the turn. If
 //     Post returns an error, the turn fails, even if the handler ignores the error.
-//   - With [db.Tx.Context], the post takes effect only if that transaction commits.
+//   - With [db.Tx.Context], the post takes effect once, and only if that transaction commits.
 //   - With any other context, including self.Context(), the post is not part of a turn. Post returns when the
 //     message is durable.
 //

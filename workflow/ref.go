@@ -111,7 +111,7 @@ func (r Ref) control(ctx context.Context, do action) error {
 // step that may have taken effect is still retried if its outcome determines what to undo.
 //
 // If ctx is the self of a saved process, the cancellation commits with the turn. If the run has not been started,
-// it is kept and applies when the run starts.
+// the cancellation is kept for seven days, and applies if the run starts within that time.
 //
 // With the Context of a db.Tx, Cancel, Retry and Abandon commit with the transaction, and do not return
 // [ErrNotFound].

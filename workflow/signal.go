@@ -19,7 +19,8 @@ import (
 type Signal[T any] string
 
 // Send sends the signal with the given value to a run. The value is stored until the run receives it with [Await]
-// or [Select], even if the run has not been started yet.
+// or [Select], even if the run has not been started yet. It is dropped if the run finishes without receiving it,
+// or does not start within seven days.
 //
 // If ctx is the self of a saved process, the signal commits with the turn. It then waits in that process's outbox
 // while the run has too many unread signals. With the Context of a db.Tx, the signal commits with the transaction.

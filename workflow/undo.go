@@ -28,8 +28,8 @@ type undo struct {
 }
 
 // UndoByID applies to [Step]. It sets a function that reverses the step if the run fails or is canceled. f is
-// called if the step was attempted at all, whatever the outcome. An unknown outcome therefore never parks the run,
-// and a cancellation does not wait for the step's retries.
+// called if the step was attempted at all, whatever the outcome. The step therefore never parks the run for an
+// unknown outcome, and a cancellation does not wait for its retries.
 //
 // f receives the step's input and its [StepID], and must succeed if there is nothing to reverse. f runs as a step
 // of its own, with opts and its own StepID. If it gives up, the run is parked.
