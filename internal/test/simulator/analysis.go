@@ -274,7 +274,7 @@ func (a *analysis) checkCharges() {
 			if len(a.restores) > 0 && !a.plan.hasFixedPosition(op) || a.mayRepeat(t) {
 				continue
 			}
-			facts = a.factsOf(t)
+			facts = append(a.factsOf(t), a.deployFacts(charges[1].at)...)
 		}
 		a.report(chargedTwice, facts, "the provider has charged for %s at %v with the key %s, and at %v with %s",
 			t, charges[0].at, charges[0].key, charges[1].at, charges[1].key)

@@ -22,7 +22,30 @@ var KnownFailures = []Known{{
 		"that has lost nothing commits them on the new primary. If the lost turn happens again, so does its post.",
 	Symptoms: []Symptom{tookEffectTwice},
 	Facts:    []string{postOfLostTurn},
+}, {
+	Name: "other-build-repeats-call-after-restore",
+	Cause: "The ids of the work that a keyed call adds derive from its key and its content, as in all releases. After a " +
+		"restore of the cluster, a build whose messages have other fields repeats the call, and its jobs get new ids.",
+	Symptoms: []Symptom{chargedTwice},
+	Facts:    []string{"below call", "cluster restored", fieldsChanged},
 }}
+
+// fieldsChanged is the fact that a deploy has changed the fields of messages before an effect was repeated.
+const fieldsChanged = "fields changed by a deploy"
+
+// deployFacts returns the facts of work that has taken effect for a second time at the given moment.
+func (a *analysis) deployFacts(again Duration) []string {
+	for _, step := range a.scenario.Steps {
+		deploy := step.Action
+		if deploy == nil || deploy.Do != deployCommand || step.At > again {
+			continue
+		}
+		if (deploy.Build.Shape == Original) != (a.scenario.First.Shape == Original) {
+			return []string{fieldsChanged}
+		}
+	}
+	return nil
+}
 
 func (v Violation) known() bool {
 	_, known := Explain(v)
