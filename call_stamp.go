@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/latency"
@@ -49,8 +48,8 @@ func stampIn(opts []CallOption) (string, error) {
 // callStamped is callVia for a destination that stamps its calls.
 func (o *outgoing) callStamped(ctx context.Context, n *Node, s turn.Stamper, opts []CallOption, until int64) (r parcel, err error) {
 	if n.latency.Enabled() {
-		if message := o.rec.name; !strings.HasPrefix(message, "place.") { // not those of the runtime
-			defer n.latency.Observe(latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: message}, time.Now())
+		if !o.rec.ofPlace { // not those of the runtime
+			defer n.latency.Observe(latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: o.rec.name}, time.Now())
 		}
 	}
 	t, err := s.Stamp(ctx, o.value(), onceIn(opts), n.sched.Time(until))

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -26,7 +27,11 @@ const (
 // ask finds out whether a rival lives. That nothing listens at its address is no proof that it has ended (a firewall says so too),
 // but as much as there is without others' help.
 func (c *Cluster) ask(ctx context.Context, r rival) verdict {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	timeout := time.Second
+	if runtime.GOOS == "windows" { // it takes two seconds to report a refused connection
+		timeout = 3 * time.Second
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	id, err := c.g.Who(ctx, r.addr)
 	if id.Name != "" { // somebody answers, this node itself perhaps

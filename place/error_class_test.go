@@ -48,3 +48,14 @@ func TestProgressOfIndexIsNoNewSetback(t *testing.T) {
 		t.Errorf("%+v does not repeat %+v", second, first)
 	}
 }
+
+func TestConflictIsRecognizedByItsText(t *testing.T) {
+	for _, text := range []string{
+		"update: the transaction was overtaken by others, 3 times, last at key 00",
+		"update: the transaction conflicted with concurrent writes, until attempt 3",
+	} {
+		if !verdictOfText(text).Temporary {
+			t.Errorf("%q is not temporary", text)
+		}
+	}
+}

@@ -39,6 +39,8 @@ func verdictOfText(text string) failure.Verdict {
 		causes = append(causes, banyan.Nested(&banyan.ProcessError{Delivered: true}))
 	case mentions(store.ErrCommitRefused.Error()) && !strings.Contains(text, string(failure.MarkUnavailable)):
 		return refusedCommit
+	case mentions("the transaction was overtaken by others"): // the text of earlier releases
+		causes = append(causes, db.ErrConflict)
 	}
 	others := []error{db.ErrConflict, db.ErrTooLarge, ErrStateTooLarge, ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused}
 	for _, known := range slices.Concat(unknownOutcomes, rejections, throttling, defects, others) {

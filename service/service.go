@@ -118,7 +118,11 @@ type Running interface {
 // is still nil. Use it to open tables that they need, and to start processes that every node runs.
 //
 // f returns what it has started, or nil. If that exits on its own, the service stops with its error. Otherwise it is
-// stopped after the placed processes.
+// stopped after the placed processes. To run a supervision tree on each node:
+//
+//	service.Before(func(ctx context.Context, s *service.Service) (service.Running, error) {
+//		return app.Start(ctx, s.Node, tree)
+//	})
 func Before(f func(context.Context, *Service) (Running, error)) Option {
 	run := func(ctx context.Context, in *instance) error { return in.before(ctx, f) }
 	return option(func(p *parts) { p.setups = append(p.setups, setup{run: run}) })

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"log/slog"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -48,11 +50,22 @@ func TestMessagesUseTheUsersTerms(t *testing.T) {
 	logger := service.With(banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil))))
 	var slow error
 	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		recorder := latency.Of(c.Service(0).Node)
+		recorder.Enable()
 		if _, err := banyan.Call(c.On(0), fuses.Of("first"), lightFuse{}); err != nil {
 			t.Fatal(err)
 		}
 		_, slow = banyan.Call(c.On(0), fuses.Of("slow"), lightFuse{})
 		c.Pass(time.Minute)
+		var called []string
+		for _, series := range recorder.All() {
+			if series.Labels.Operation == latency.Call {
+				called = append(called, series.Labels.Detail)
+			}
+		}
+		if !slices.Equal(called, []string{"place_test.lightFuse"}) {
+			t.Errorf("the latencies of calls are for %q, want only the program's own message", called)
+		}
 	}, fuses, logger)
 
 	text := log.String() + "\n" + slow.Error()

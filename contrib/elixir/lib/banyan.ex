@@ -31,13 +31,13 @@ defmodule Banyan do
   """
   @spec call([node] | node, target, term, [Banyan.Client.once_option()]) :: {:ok, term} | {:error, failure | term}
   def call(nodes, target, message, opts \\ []) do
-    request(:call, nodes, target, message, Keyword.validate!(opts, [:once, :timeout]))
+    request(:call, nodes, target, message, Keyword.validate!(Banyan.Cookie.conceal(opts), [:once, :timeout]))
   end
 
   @doc "Sends a cast, and returns when it is on its way to the process. It is delivered at most once."
   @spec cast([node] | node, target, term, [Banyan.Client.option()]) :: :ok | {:error, failure}
   def cast(nodes, target, message, opts \\ []) do
-    request(:cast, nodes, target, message, Keyword.validate!(opts, [:timeout]))
+    request(:cast, nodes, target, message, Keyword.validate!(Banyan.Cookie.conceal(opts), [:timeout]))
   end
 
   defp request(op, nodes, target, message, opts) do

@@ -75,7 +75,13 @@ defmodule Banyan.Runner do
     close(state, pid, failure(:error, text))
   end
 
-  defp handle({:timeout, pid}, state), do: kill(state, pid, failure(:error, "the process was killed at its timeout"))
+  defp handle({:timeout, pid}, state) when is_map_key(state.attempts, pid) do
+    %{id: id, worker: worker} = state.attempts[pid]
+    text = "the process was killed at its timeout"
+    Logger.error("#{inspect(worker)} failed: " <> text, banyan_job: id, crash_reason: {:timeout, []})
+    kill(state, pid, failure(:error, text))
+  end
+
   defp handle({:DOWN, monitor, _, _, _}, state), do: kill(state, state.by_monitor[monitor], nil)
   defp handle(_other, state), do: state
 

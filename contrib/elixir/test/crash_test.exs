@@ -17,8 +17,8 @@ defmodule CrashTest do
     :ok
   end
 
-  defp crash_reason(function) do
-    job = %{id: "id", worker: __MODULE__, attempt: 1, args: function, owner: self(), timeout: nil}
+  defp crash_reason(function, timeout \\ nil) do
+    job = %{id: "id", worker: __MODULE__, attempt: 1, args: function, owner: self(), timeout: timeout}
     send(Banyan.Runner.whereis(Crashing), {:perform, job})
     assert_receive {:error, _text, 0}
     assert_receive {:logged, %{level: :error, meta: %{banyan_job: "id", crash_reason: reason}}}
@@ -38,6 +38,10 @@ defmodule CrashTest do
     assert {%ArithmeticError{}, [_ | _]} = crash_reason(fn -> :erlang.error(:badarith) end)
     assert {{:nocatch, :ball}, [_ | _]} = crash_reason(fn -> throw(:ball) end)
     assert {:gone, [_ | _]} = crash_reason(fn -> exit(:gone) end)
+  end
+
+  test "a job that is killed at its timeout is logged" do
+    assert crash_reason(fn -> receive do: (:never -> :ok) end, 1) == {:timeout, []}
   end
 
   test "an exit signal is logged in the same forms" do
