@@ -5,10 +5,10 @@ package place_test
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
 )
 
 type countGreetings struct{}
@@ -22,9 +22,9 @@ func (countGreetings) Call(s *subscriber, _ *banyan.Self) (int, error) { return 
 // TestAwakeEntityStaysDeleted starts the process of a deleted entity with messages that store nothing.
 func TestAwakeEntityStaysDeleted(t *testing.T) {
 	for name, mode := range map[string]place.Option{"Transactional": place.Transactional(), "Saved": place.Saved()} {
-		synctest.Test(t, func(t *testing.T) {
-			subscribers := place.Entities("subscriber", zeroState[subscriber], mode, place.Shards(1))
-			ctx := openOne(t, subscribers).ctx("n1@sim")
+		subscribers := place.Entities("subscriber", zeroState[subscriber], mode, place.Shards(1))
+		servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			ann := subscribers.Of("ann")
 			_, err := banyan.Call(ctx, ann, echoCall{})
 			must(t, errors.Join(err, subscribers.Delete(ctx, "ann")))
@@ -40,6 +40,6 @@ func TestAwakeEntityStaysDeleted(t *testing.T) {
 			if _, found, err := subscribers.Peek(ctx, "ann"); found || err != nil {
 				t.Errorf("%s: the entity is stored: %v, %v", name, found, err)
 			}
-		})
+		}, subscribers)
 	}
 }

@@ -9,22 +9,21 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 // withPurses runs f with a Transactional kind on three nodes.
 func withPurses(t *testing.T, f func(*shop, *place.Kind[*purse]), opts ...place.Option) {
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, append([]place.Option{place.Transactional(), place.Shards(1)}, opts...)...)
-		f(open(t, purses), purses)
-	})
+	purses := place.Entities("purse", newPurse, append([]place.Option{place.Transactional(), place.Shards(1)}, opts...)...)
+	withShop(t, 3, func(s *shop) { f(s, purses) }, purses)
 }
 
 var panics = do(func(*purse, *banyan.Self) error { panic("injected") })
@@ -76,7 +75,7 @@ func TestSaveOfTerminateIsRetried(t *testing.T) {
 			store.onSave(nil)
 			return errors.New("disk full")
 		})
-		if err := purses.Move(s.ctx("n1@sim"), 0, other(from)); err != nil || s.must(purses.Of("ann"), peek).Cents != 1 {
+		if err := purses.Move(s.ctx("n0@sim"), 0, other(from)); err != nil || s.must(purses.Of("ann"), peek).Cents != 1 {
 			s.t.Errorf("the change of Terminate is lost; Move returned %v", err)
 		}
 	}, place.Transactional(store))
@@ -98,9 +97,8 @@ func TestCallingItselfFailsAtOnce(t *testing.T) {
 
 func TestCastsToItselfBeyondMailbox(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := openNodes(t, "", three, []banyan.Option{banyan.WithMailbox(banyan.Limits{Messages: 500})}, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		add := addCents(1)
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) (err error) {
 			for range 501 {
@@ -112,19 +110,18 @@ func TestCastsToItselfBeyondMailbox(t *testing.T) {
 		if got := s.must(purses.Of("ann"), peek).Cents; got < 499 {
 			t.Errorf("%d casts were handled, want all that the mailbox holds", got)
 		}
-	})
+	}, purses, service.With(banyan.WithMailbox(banyan.Limits{Messages: 500})))
 }
 
 func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
-			if place.Key(self) == "hangs" {
-				<-ctx.Done()
-			}
-			return newPurse(ctx, self)
-		}, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+		if place.Key(self) == "hangs" {
+			<-ctx.Done()
+		}
+		return newPurse(ctx, self)
+	}, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		began := time.Now()
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) (err error) {
 			for range 20 {
@@ -135,7 +132,7 @@ func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
 		if got := s.must(purses.Of("bob"), peek).Cents; got != 1 || time.Since(began) > 6*time.Second {
 			t.Errorf("%d cents after %v of virtual time", got, time.Since(began))
 		}
-	})
+	}, purses)
 }
 
 // With Saved, a handler may answer a waiting entity and then call it.
@@ -170,56 +167,53 @@ func TestSavedRepliesBeforeCall(t *testing.T) {
 
 func TestRestartForRollbackIsNoCrash(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		start := func(context.Context, *banyan.Self) (*sealedPurse, error) {
-			return &sealedPurse{snapshots: new(atomic.Int64)}, nil
-		}
-		single := place.Singleton("single", start, place.Transactional())
-		tree := place.Tree("tree", supervisor.OneForOne,
-			place.Child(supervisor.Worker("child", start, supervisor.Transient), place.Transactional()))
-		s := open(t, single, tree)
+	start := func(context.Context, *banyan.Self) (*sealedPurse, error) {
+		return &sealedPurse{snapshots: new(atomic.Int64)}, nil
+	}
+	single := place.Singleton("single", start, place.Transactional())
+	tree := place.Tree("tree", supervisor.OneForOne,
+		place.Child(supervisor.Worker("child", start, supervisor.Transient), place.Transactional()))
+	withShop(t, 3, func(s *shop) {
 		for _, to := range []banyan.Dest[*sealedPurse]{single, place.To[*sealedPurse](tree, "child")} {
 			for i := range 20 {
 				m := appendSealed{"x", i%2 == 1}
-				got, err := banyan.Call(s.ctx("n1@sim"), to, m, banyan.Timeout(time.Second))
+				got, err := banyan.Call(s.ctx("n0@sim"), to, m, banyan.Timeout(time.Second))
 				if m.Fail && !errors.Is(err, errDeclined) || !m.Fail && got != strings.Repeat("x", i/2+1) {
 					t.Fatalf("call %d returned %q, %v", i, got, err)
 				}
 			}
 		}
-	})
+	}, single, tree)
 }
 
 func TestExpireAfterIgnoresSingleton(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
-		s := open(t, single)
+	single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
+	withShop(t, 3, func(s *shop) {
 		s.must(single, addCents(1))
 		s.redeclare(single)
 		if s.must(single, peek).Cents != 1 {
 			t.Error("the state has expired")
 		}
-	})
+	}, single)
 }
 
 func TestCrashBeforeReminderBacksOff(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		var starts atomic.Int64
-		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
-			if n := starts.Add(1); n > 1 && n < 100 {
-				return &purse{}, banyan.Cast(self, banyan.Me[*purse](self), panics)
-			}
-			return newPurse(ctx, self)
-		}, place.Saved(), place.Shards(1), place.Idle(time.Second))
-		s := open(t, purses)
+	var starts atomic.Int64
+	purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+		if n := starts.Add(1); n > 1 && n < 100 {
+			return &purse{}, banyan.Cast(self, banyan.Me[*purse](self), panics)
+		}
+		return newPurse(ctx, self)
+	}, place.Saved(), place.Shards(1), place.Idle(time.Second))
+	withShop(t, 3, func(s *shop) {
 		s.must(purses.Of("ann"), withReminder(1, 5*time.Second, addCents(1)))
 		pass(10 * time.Second)
 		if starts.Load() < 3 || starts.Load() > 8 {
 			t.Errorf("%d starts within 5 s of the reminder", starts.Load())
 		}
-	})
+	}, purses)
 }
 
 func TestEmptyMapStaysWritable(t *testing.T) {
@@ -291,10 +285,10 @@ func init() {
 
 func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		doors := place.Entities("door", newDoor, place.Transactional(store), place.Shards(1), place.Idle(2*time.Second))
-		ctx := open(t, doors).ctx("n1@sim")
+	store := newCabinet()
+	doors := place.Entities("door", newDoor, place.Transactional(store), place.Shards(1), place.Idle(2*time.Second))
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
 		store.onSave(func(string, place.State) error { return errors.New("disk full") })
 		if _, err := banyan.Call(ctx, doors.Of("front"), openDoor{}); !errors.Is(err, banyan.ErrDied) {
 			t.Errorf("a transition that was not saved returned %v", err)
@@ -315,15 +309,15 @@ func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
 		if n, err := banyan.Call(ctx, doors.Of("front"), countDoor{}); n != 1 || err != nil {
 			t.Errorf("the cast that was postponed behind a read counted %d, %v", n, err)
 		}
-	})
+	}, doors)
 }
 
 func TestCastWithinTimesOut(t *testing.T) {
 	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		from := string(other(s.must(purses.Of("ann"), peek).Node))
-		s.sim.Isolate(from)
-		defer s.sim.HealAll()
+		s.Sim.Isolate(from)
+		defer s.Sim.HealAll()
 		pass(90 * time.Second) // its connections close
 		ctx, cancel := context.WithCancel(s.ctx(from))
 		defer time.AfterFunc(20*time.Second, cancel).Stop()

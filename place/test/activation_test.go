@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -26,10 +25,9 @@ func TestMoveStopsBetweenTurns(t *testing.T) {
 		"SavedEvery": place.SavedEvery(time.Hour), "SavedOnMove": place.SavedOnMove()}
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for name, mode := range modes {
-			synctest.Test(t, func(t *testing.T) {
-				p := declare(mode)
-				payees := place.Entities("payee", newPurse, place.Transactional(), place.Shards(1))
-				s := open(t, p.Placed, payees)
+			p := declare(mode)
+			payees := place.Entities("payee", newPurse, place.Transactional(), place.Shards(1))
+			withShop(t, 3, func(s *shop) {
 				pay := func(cents int) script {
 					return func(p *purse, self *banyan.Self) error {
 						p.Cents -= cents
@@ -49,7 +47,7 @@ func TestMoveStopsBetweenTurns(t *testing.T) {
 				transfer := s.begin(p.dest, do(pay(10)))
 				lines := []string{"1", "2", "3"}
 				for _, line := range lines {
-					if err := banyan.Cast(s.ctx("n1@sim"), p.dest, logLine(line)); err != nil {
+					if err := banyan.Cast(s.ctx("n0@sim"), p.dest, logLine(line)); err != nil {
 						t.Fatal(err)
 					}
 				}
@@ -64,7 +62,7 @@ func TestMoveStopsBetweenTurns(t *testing.T) {
 				if got.Node == from || got.Cents != want || payee.Cents != 11 || !slices.Equal(got.Log, lines) {
 					t.Errorf("%s: payer %+v, payee %+v; want %d and 11 cents", name, got, payee, want)
 				}
-			})
+			}, p.Placed, payees)
 		}
 	})
 }
@@ -79,9 +77,8 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for name, cut := range cuts {
 			for _, lazy := range []bool{false, true} {
-				synctest.Test(t, func(t *testing.T) {
-					p := declare(map[bool]place.Option{false: place.Transactional(), true: place.SavedOnMove()}[lazy])
-					s := open(t, p.Placed)
+				p := declare(map[bool]place.Option{false: place.Transactional(), true: place.SavedOnMove()}[lazy])
+				withShop(t, 3, func(s *shop) {
 					if err := p.moveAway(s, s.must(p.dest, addCents(100)).Node); err != nil {
 						t.Fatal(err)
 					}
@@ -105,7 +102,7 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 					if got := s.must(p.dest, peek); got.Cents != 100 {
 						t.Errorf("%s, lazy %v: %d cents, want 100", name, lazy, got.Cents)
 					}
-				})
+				}, p.Placed)
 			}
 		}
 	})
@@ -113,23 +110,22 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 
 // The first drain times out before the save is given up.
 func TestLossOfUndoneDrainDoesNotFailTheNext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		purses := place.Entities("purse", newPurse, place.SavedOnMove(store), place.Shards(1))
-		s := open(t, purses)
+	store := newCabinet()
+	purses := place.Entities("purse", newPurse, place.SavedOnMove(store), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		from := s.must(purses.Of("a"), addCents(5)).Node
 		store.onSave(func(string, place.State) error { return errors.New("disk full") })
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(s.ctx(string(from)), time.Second)
 		defer cancel()
-		if err := s.members[string(from)].Quiesce(ctx); err == nil {
+		if err := s.node(string(from)).Cluster.Quiesce(ctx); err == nil {
 			t.Fatal("the drain has not waited for the save")
 		}
 		pass(time.Minute)
 		store.onSave(nil)
-		must(t, s.members[string(from)].Undrain(t.Context()))
+		must(t, s.node(string(from)).Cluster.Undrain(s.ctx(string(from))))
 		pass(time.Second)
 		must(t, s.drain(from))
-	})
+	}, purses)
 }
 
 func TestLastSaveIsRetriedAndLossIsReported(t *testing.T) {
@@ -137,10 +133,9 @@ func TestLastSaveIsRetriedAndLossIsReported(t *testing.T) {
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for _, drain := range []bool{false, true} {
 			for outage, wantCents := range map[time.Duration]int{3 * time.Second: 5, time.Hour: 0} {
-				synctest.Test(t, func(t *testing.T) {
-					store := newCabinet()
-					p := declare(place.SavedOnMove(store))
-					s := open(t, p.Placed)
+				store := newCabinet()
+				p := declare(place.SavedOnMove(store))
+				withShop(t, 3, func(s *shop) {
 					from, until := s.must(p.dest, addCents(5)).Node, time.Now().Add(outage)
 					store.onSave(func(string, place.State) error {
 						if time.Now().Before(until) {
@@ -162,24 +157,23 @@ func TestLastSaveIsRetriedAndLossIsReported(t *testing.T) {
 					if got := s.must(p.dest, peek); got.Cents != wantCents || got.Node == from {
 						t.Errorf("drain %v, outage of %v: %+v, want %d cents on another node", drain, outage, got, wantCents)
 					}
-				})
+				}, p.Placed)
 			}
 		}
 	})
 }
 
 func (s *shop) drain(node banyan.Atom) error {
-	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(s.ctx(string(node)), time.Minute)
 	defer cancel()
-	return s.members[string(node)].Drain(ctx)
+	return s.node(string(node)).Cluster.Drain(ctx)
 }
 
 // A turn of a leaving shard calls a sleeping entity of the same shard, which calls a third.
 func TestLeavingShardServesNestedCalls(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		var chain func(depth int) scripted
 		chain = func(depth int) scripted {
 			return do(func(p *purse, self *banyan.Self) (err error) {
@@ -201,15 +195,14 @@ func TestLeavingShardServesNestedCalls(t *testing.T) {
 				t.Errorf("entity %d has %d cents, want 1", i, got.Cents)
 			}
 		}
-	})
+	}, purses)
 }
 
 func TestCrashingMessageIsNotResentForever(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
-		synctest.Test(t, func(t *testing.T) {
-			p := declare(place.Transactional())
-			s := open(t, p.Placed)
+		p := declare(place.Transactional())
+		withShop(t, 3, func(s *shop) {
 			var runs atomic.Int64
 			m := do(func(*purse, *banyan.Self) error { runs.Add(1); panic("injected") })
 			m.Repeats = true
@@ -217,25 +210,24 @@ func TestCrashingMessageIsNotResentForever(t *testing.T) {
 			if !errors.Is(err, banyan.ErrDied) || !strings.Contains(err.Error(), "injected") || runs.Load() > 3 {
 				t.Errorf("the handler ran %d times, and the call returned %v", runs.Load(), err)
 			}
-		})
+		}, p.Placed)
 	})
 }
 
 func TestCallerGetsStartError(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
-			switch place.Key(self) {
-			case "fails":
-				return nil, errDeclined
-			case "panics":
-				panic("injected")
-			case "hangs":
-				<-ctx.Done()
-			}
-			return newPurse(ctx, self)
-		}, place.Transactional(), place.Shards(1), place.StartTimeout(2*time.Second))
-		s := open(t, purses)
+	purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+		switch place.Key(self) {
+		case "fails":
+			return nil, errDeclined
+		case "panics":
+			panic("injected")
+		case "hangs":
+			<-ctx.Done()
+		}
+		return newPurse(ctx, self)
+	}, place.Transactional(), place.Shards(1), place.StartTimeout(2*time.Second))
+	withShop(t, 3, func(s *shop) {
 		for key, cause := range map[string]string{"fails": "declined", "panics": "injected", "hangs": "StartTimeout"} {
 			for _, node := range three {
 				_, err := banyan.Call(s.ctx(node), purses.Of(key), peek)
@@ -244,16 +236,15 @@ func TestCallerGetsStartError(t *testing.T) {
 				}
 			}
 		}
-	})
+	}, purses)
 }
 
 func TestWakingWritesNothing(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
-			return &purse{Cents: 100}, nil
-		}, place.Transactional(), place.Shards(3), place.Idle(time.Second))
-		s := open(t, purses)
+	purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
+		return &purse{Cents: 100}, nil
+	}, place.Transactional(), place.Shards(3), place.Idle(time.Second))
+	withShop(t, 3, func(s *shop) {
 		s.must(purses.Of("stored"), addCents(1))
 		before := s.storedRows()
 		for i := range 20 {
@@ -264,17 +255,16 @@ func TestWakingWritesNothing(t *testing.T) {
 		if after := s.storedRows(); !slices.Equal(after, before) {
 			t.Errorf("rows changed from %q to %q", before, after)
 		}
-	})
+	}, purses)
 }
 
 func TestKindsNeverShareState(t *testing.T) {
 	needs.Time(t)
 	for _, stores := range [][]place.Store{nil, {newCabinet()}} {
-		synctest.Test(t, func(t *testing.T) {
-			opts := []place.Option{place.Transactional(stores...), place.Shards(1), place.Idle(time.Second)}
-			orders, drafts := place.Entities("order", newPurse, opts...), place.Entities("order:draft", newPurse, opts...)
-			single := place.Singleton("order:draft:7", newPurse, place.Transactional(stores...))
-			s := open(t, orders, drafts, single)
+		opts := []place.Option{place.Transactional(stores...), place.Shards(1), place.Idle(time.Second)}
+		orders, drafts := place.Entities("order", newPurse, opts...), place.Entities("order:draft", newPurse, opts...)
+		single := place.Singleton("order:draft:7", newPurse, place.Transactional(stores...))
+		withShop(t, 3, func(s *shop) {
 			all := []banyan.Dest[*purse]{orders.Of("draft:7"), drafts.Of("7"), single}
 			for i, to := range all {
 				s.must(to, addCents(i+1))
@@ -285,7 +275,7 @@ func TestKindsNeverShareState(t *testing.T) {
 					t.Errorf("process %d has %d cents, want %d", i, got, i+1)
 				}
 			}
-		})
+		}, orders, drafts, single)
 	}
 }
 
@@ -294,17 +284,14 @@ func TestEntityTokensRiseAcrossDatabases(t *testing.T) {
 	var backup strings.Builder
 	var last uint64
 	for round := range 4 {
-		synctest.Test(t, func(t *testing.T) {
-			pass(time.Duration(round) * time.Hour) // each bubble begins at the same time
-			purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-			var from []byte // rounds 1 and 2 restore the same backup; round 3 begins empty
-			if round == 1 || round == 2 {
-				from = []byte(backup.String())
-			}
-			s := restored(t, three, from, purses)
-			s.names = three
+		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+		var from []byte // rounds 1 and 2 restore the same backup; round 3 begins empty
+		if round == 1 || round == 2 {
+			from = []byte(backup.String())
+		}
+		launch{names: three, at: bubbleStart.Add(time.Duration(round) * time.Hour), backup: from}.run(t, func(s *shop) {
 			if round == 0 {
-				if err := s.dbs["n1@sim"].Backup(t.Context(), &backup); err != nil {
+				if err := s.node("n0@sim").DB.Backup(s.ctx("n0@sim"), &backup); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -314,10 +301,10 @@ func TestEntityTokensRiseAcrossDatabases(t *testing.T) {
 					t.Errorf("round %d: token %d after %d", round, got.Token, last)
 				}
 				last = got.Token
-				if err := purses.Move(s.ctx("n1@sim"), 0, other(got.Node)); err != nil {
+				if err := purses.Move(s.ctx("n0@sim"), 0, other(got.Node)); err != nil {
 					t.Fatal(err)
 				}
 			}
-		})
+		}, purses)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"flag"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -56,12 +55,11 @@ func TestBackupHasCarriedValues(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-carried.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			restored(t, three, backup, d.kind, d.job)
+		servicetest.RunService(t, 3, func(*servicetest.Cluster) {
 			pass(40 * time.Second)
 			if got, want := d.take(), "job=acme, post=acme, reminder=acme"; got != want {
 				t.Errorf("%s: got %s, want %s", name, got, want)
 			}
-		})
+		}, restoring(backup), d.kind, d.job)
 	}
 }

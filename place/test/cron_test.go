@@ -5,7 +5,6 @@ package place_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan/place"
@@ -16,10 +15,10 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 	declare := func(name string, opts ...place.Option) place.Placed {
 		return place.Cron(name, "@every 10s", func(context.Context, time.Time) error { return nil }, opts...)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		declare("omitted")
-		homeless := declare("homeless", place.Role("absent"))
-		s, log := openLogged(t, homeless, declare("dropped"))
+	declare("omitted")
+	homeless := declare("homeless", place.Role("absent"))
+	log := &logText{}
+	withShop(t, 3, func(s *shop) {
 		pass(15 * time.Second)
 		for _, node := range s.names {
 			s.redeclareOn(node, homeless)
@@ -37,5 +36,5 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 		if n := log.count("job=omitted"); n != 1 {
 			t.Errorf("%d warnings of the omitted job, want 1", n)
 		}
-	})
+	}, log.option(), homeless, declare("dropped"))
 }

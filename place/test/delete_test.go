@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -49,12 +48,11 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 	needs.Time(t)
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, stores := range [][]place.Store{nil, {newCabinet()}} {
-			synctest.Test(t, func(t *testing.T) {
-				purses := place.Entities("purse", newPurse, mode(stores...), place.Shards(2), place.Idle(5*time.Second))
-				s := open(t, purses)
+			purses := place.Entities("purse", newPurse, mode(stores...), place.Shards(2), place.Idle(5*time.Second))
+			withShop(t, 3, func(s *shop) {
 				var fired atomic.Int64
 				fire := do(func(*purse, *banyan.Self) error { fired.Add(1); return nil })
-				outside := func(key string) error { return purses.Delete(s.ctx("n2@sim"), key) }
+				outside := func(key string) error { return purses.Delete(s.ctx("n1@sim"), key) }
 				ways := map[string]func(key string) error{
 					"awake":    outside,
 					"sleeping": func(key string) error { pass(10 * time.Second); return outside(key) },
@@ -86,7 +84,7 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 				if fired.Load() != 0 {
 					t.Errorf("%d deleted reminders fired", fired.Load())
 				}
-			})
+			}, purses)
 		}
 	}
 }
@@ -94,12 +92,11 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 // A holder that is cut off in the middle of a turn cannot write the key back after another node has deleted it.
 func TestStaleHolderCannotUndoDelete(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		stale := string(s.must(purses.Of("ann"), addCents(5)).Node)
 		s.names = []string{string(other(banyan.Atom(stale)))}
-		s.sim.Isolate(stale)
+		s.Sim.Isolate(stale)
 		if err := banyan.Cast(s.ctx(stale), purses.Of("ann"), addCents(1)); err != nil {
 			t.Fatal(err)
 		}
@@ -107,26 +104,25 @@ func TestStaleHolderCannotUndoDelete(t *testing.T) {
 		if err := purses.Delete(s.ctx(s.names[0]), "ann"); err != nil {
 			t.Fatal(err)
 		}
-		s.sim.HealAll()
+		s.Sim.HealAll()
 		pass(30 * time.Second)
 		if got := s.must(purses.Of("ann"), peek); got.Cents != 0 || s.rowsOf("ann") != 0 {
 			t.Errorf("the deleted entity is back: %+v", got)
 		}
-	})
+	}, purses)
 }
 
 func TestExpireAfter(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		var starts atomic.Int64
-		declare := func(opts ...place.Option) *place.Kind[*purse] {
-			return place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
-				starts.Add(1)
-				return newPurse(ctx, self)
-			}, append(opts, place.Transactional(), place.Shards(2), place.Idle(20*time.Second))...)
-		}
-		purses := declare()
-		s := open(t, purses)
+	var starts atomic.Int64
+	declare := func(opts ...place.Option) *place.Kind[*purse] {
+		return place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+			starts.Add(1)
+			return newPurse(ctx, self)
+		}, append(opts, place.Transactional(), place.Shards(2), place.Idle(20*time.Second))...)
+	}
+	purses := declare()
+	withShop(t, 3, func(s *shop) {
 		s.must(purses.Of("older"), addCents(1)) // stored before the option was added
 		purses = declare(place.ExpireAfter(time.Minute))
 		s.redeclare(purses)
@@ -147,26 +143,25 @@ func TestExpireAfter(t *testing.T) {
 		if got := s.must(purses.Of("writing"), peek).Cents; got != 10 || starts.Load() != 1 {
 			t.Errorf("%d cents and %d starts; want 10, and one start for the read after the expiry", got, starts.Load())
 		}
-	})
+	}, purses)
 }
 
 func TestPrune(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
-			return &purse{Cents: 100}, nil
-		}, place.Saved(), place.Shards(2))
-		s := open(t, purses)
+	purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
+		return &purse{Cents: 100}, nil
+	}, place.Saved(), place.Shards(2))
+	withShop(t, 3, func(s *shop) {
 		for i := range 300 { // more than a page; Saved stores the constructor's state
 			s.must(purses.Of(fmt.Sprint("pristine", i)), peek)
 		}
 		s.must(purses.Of("changed"), addCents(-100))
 		s.must(purses.Of("reminded"), withReminder(0, time.Hour, addCents(1)))
-		if n, err := purses.Prune(s.ctx("n1@sim")); n != 300 || err != nil {
+		if n, err := purses.Prune(s.ctx("n0@sim")); n != 300 || err != nil {
 			t.Errorf("Prune = %d, %v; want 300", n, err)
 		}
 		if s.rowsOf("pristine") != 0 || s.rowsOf("changed") != 1 || s.rowsOf("reminded") != 2 {
 			t.Errorf("rows after Prune: %q", s.storedRows())
 		}
-	})
+	}, purses)
 }

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -23,7 +23,7 @@ import (
 // exhaustMemory makes all nodes see a full budget after every collection.
 func (s *shop) exhaustMemory(explicit bool) {
 	for _, name := range s.names {
-		node, cycle := s.sim.Node(name), new(atomic.Uint64)
+		node, cycle := s.Sim.Node(name), new(atomic.Uint64)
 		nodelocal.Set[memlimit.Injected](node, func() memlimit.Usage {
 			return memlimit.Usage{Used: 1 << 30, Budget: 1 << 30, Explicit: explicit, Cycle: cycle.Add(1)}
 		})
@@ -31,19 +31,18 @@ func (s *shop) exhaustMemory(explicit bool) {
 }
 
 func TestEvictionKeepsUnsavedStates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		plain := place.Entities("plain", newPurse, place.Shards(1))
-		idle := place.Entities("idle", newPurse, place.Shards(1), place.Idle(time.Hour))
-		large := place.Entities("large", newPurse, place.Shards(1), place.SavedOnMove())
-		failing := place.Entities("failing", newPurse, place.Shards(1), place.SavedOnMove(store))
-		lazy := place.Entities("lazy", newPurse, place.Shards(1), place.SavedEvery(time.Hour))
-		s := open(t, plain, idle, large, failing, lazy)
+	store := newCabinet()
+	plain := place.Entities("plain", newPurse, place.Shards(1))
+	idle := place.Entities("idle", newPurse, place.Shards(1), place.Idle(time.Hour))
+	large := place.Entities("large", newPurse, place.Shards(1), place.SavedOnMove())
+	failing := place.Entities("failing", newPurse, place.Shards(1), place.SavedOnMove(store))
+	lazy := place.Entities("lazy", newPurse, place.Shards(1), place.SavedEvery(time.Hour))
+	withShop(t, 3, func(s *shop) {
 		kinds := []*place.Kind[*purse]{plain, idle, large, failing, lazy}
 		for _, k := range kinds {
 			s.must(k.Of("a"), addCents(7))
 		}
-		err := banyan.Cast(s.ctx("n1@sim"), large.Of("a"), logLine(strings.Repeat("x", 9<<20)))
+		err := banyan.Cast(s.ctx("n0@sim"), large.Of("a"), logLine(strings.Repeat("x", 9<<20)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,24 +79,29 @@ func TestEvictionKeepsUnsavedStates(t *testing.T) {
 		}
 		s.exhaustMemory(true)
 		check("with GOMEMLIMIT", "plain")
-	})
+	}, plain, idle, large, failing, lazy)
 }
 
 func TestEvictionFailsNothing(t *testing.T) {
 	for seed, mode := range []place.Option{place.Transactional(), place.Saved(), place.SavedEvery(time.Minute), place.SavedOnMove()} {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { evictUnderLoad(t, mode, uint64(seed), seed < 2) })
+			purses := place.Entities("purse", newPurse, mode, place.Shards(6))
+			withShop(t, 3, func(s *shop) { evictUnderLoad(t, s, purses, uint64(seed), seed < 2) }, purses)
 		})
 	}
 }
 
 // evictUnderLoad adds to each key in every way, with pauses after which it is evicted, and drains a node meanwhile.
-func evictUnderLoad(t *testing.T, mode place.Option, seed uint64, gated bool) {
+func evictUnderLoad(t *testing.T, s *shop, purses *place.Kind[*purse], seed uint64, gated bool) {
 	const keys, rounds = 12, 12
-	purses := place.Entities("purse", newPurse, mode, place.Shards(6))
-	s := open(t, purses)
+	// A drain interrupts a handler after five seconds, so the outcome depends on which keys are on the node that
+	// drains. It is the holder of shard 0, and the calls come from the other two nodes.
+	list := s.Service(0).Placer.List()
+	drains := list[slices.IndexFunc(list, func(p place.Placement) bool { return p.Name == "purse/shard/0" })].Node
+	callers := slices.DeleteFunc(slices.Clone(three), func(n string) bool { return n == string(drains) })
+	s.names = append(callers, string(drains))
 	s.exhaustMemory(false)
-	ctx, cancel := context.WithCancel(s.ctx("n2@sim"))
+	ctx, cancel := context.WithCancel(s.ctx(s.names[1]))
 	defer cancel()
 	var watched atomic.Int64
 	var watcher, work sync.WaitGroup
@@ -126,14 +130,14 @@ func evictUnderLoad(t *testing.T, mode place.Option, seed uint64, gated bool) {
 		})
 	}
 	pass(15 * time.Second)
-	if err := s.drain("n3@sim"); err != nil {
+	if err := s.drain(drains); err != nil {
 		t.Error(err)
 	}
 	work.Wait()
 	pass(15 * time.Second)
 	starts := uint64(0)
-	for _, p := range s.placers {
-		starts += p.Entities(ctx, 0)[0].Starts
+	for _, name := range s.names {
+		starts += s.node(name).Placer.Entities(ctx, 0)[0].Starts
 	}
 	if n := awake(s, "purse"); n != 0 || starts < keys*rounds/3 {
 		t.Errorf("%d entities are running, after %d starts", n, starts)

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -61,7 +60,7 @@ func init() {
 // notes asks an entity what it has written down.
 func (s *shop) notes(from string, k *place.Kind[*cart], key string) string {
 	s.t.Helper()
-	got, err := banyan.Call(s.sim.Node(from).Context(s.t.Context()), k.Of(key), readNotes{}, banyan.Timeout(20*time.Second))
+	got, err := banyan.Call(s.ctx(from), k.Of(key), readNotes{}, banyan.Timeout(20*time.Second))
 	if err != nil {
 		s.t.Errorf("%s: %v", key, err)
 	}
@@ -72,14 +71,13 @@ func (s *shop) notes(from string, k *place.Kind[*cart], key string) string {
 // senders send then, and what its timers were to send comes when it is due.
 func TestMessagesMoveWithTheirEntity(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
+	withShop(t, 3, func(s *shop) {
 		for i, how := range []string{"move", "drain"} {
 			key := fmt.Sprint("user-", i)
-			from := s.add("n1@sim", carts, key, 1).Where
-			ctx := s.sim.Node("n1@sim").Context(t.Context())
-			if _, err := request(s, "n1@sim", carts, key, noteLater{99, 30 * time.Second}); err != nil {
+			from := s.add("n0@sim", carts, key, 1).Where
+			ctx := s.ctx("n0@sim")
+			if _, err := request(s, "n0@sim", carts, key, noteLater{99, 30 * time.Second}); err != nil {
 				t.Fatal(err)
 			}
 			want := "["
@@ -96,44 +94,43 @@ func TestMessagesMoveWithTheirEntity(t *testing.T) {
 			pass(100 * time.Millisecond) // it is busy with the third
 			var work sync.WaitGroup
 			work.Go(func() { // its caller waits behind the notes
-				if got := s.notes("n1@sim", carts, key); got != want[:len(want)-1]+"]" {
+				if got := s.notes("n0@sim", carts, key); got != want[:len(want)-1]+"]" {
 					t.Errorf("%s: a call overtakes: %s", how, got)
 				}
 			})
 			pass(10 * time.Millisecond)
 			if how == "drain" {
-				if err := s.members[string(from)].Quiesce(t.Context()); err != nil {
+				if err := s.node(string(from)).Cluster.Quiesce(s.ctx(string(from))); err != nil {
 					t.Error(err)
 				}
 			} else if err := carts.Move(ctx, carts.ShardOf(key), other(from)); err != nil {
 				t.Error(err)
 			}
 			work.Wait()
-			if f := s.add("n1@sim", carts, key, 1); f.Where == from || f.Items != 2 {
+			if f := s.add("n0@sim", carts, key, 1); f.Where == from || f.Items != 2 {
 				t.Errorf("%s: %+v was on %s", how, f, from)
 			}
 			pass(time.Minute)
-			if got := s.notes("n1@sim", carts, key); got != want+"99]" {
+			if got := s.notes("n0@sim", carts, key); got != want+"99]" {
 				t.Errorf("%s: %s", how, got)
 			}
 		}
-	})
+	}, carts)
 }
 
 func other(than banyan.Atom) banyan.Atom {
-	if than == "n1@sim" {
-		return "n2@sim"
+	if than == "n0@sim" {
+		return "n1@sim"
 	}
-	return "n1@sim"
+	return "n0@sim"
 }
 
 // A note that comes while an entity falls asleep wakes it again, and so does what its timers were to send.
 func TestTimersWakeEntities(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
-		s := open(t, carts)
-		if _, err := request(s, "n1@sim", carts, "a", noteLater{7, time.Minute}); err != nil {
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
+	withShop(t, 3, func(s *shop) {
+		if _, err := request(s, "n0@sim", carts, "a", noteLater{7, time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 		pass(30 * time.Second)
@@ -144,15 +141,15 @@ func TestTimersWakeEntities(t *testing.T) {
 		if n := awake(s, "cart"); n != 1 {
 			t.Errorf("%d are awake when the timer is due", n)
 		}
-		if got := s.notes("n2@sim", carts, "a"); got != "[7]" {
+		if got := s.notes("n1@sim", carts, "a"); got != "[7]" {
 			t.Error(got)
 		}
-	})
+	}, carts)
 }
 
 func awake(s *shop, kind string) (n int) {
-	for _, p := range s.placers {
-		for _, f := range p.Entities(s.t.Context(), 0) {
+	for _, name := range s.names {
+		for _, f := range s.node(name).Placer.Entities(s.ctx(name), 0) {
 			if f.Kind == kind {
 				n += f.Awake
 			}
@@ -164,9 +161,8 @@ func awake(s *shop, kind string) (n int) {
 // While callers go on, a node drains and comes back: each call is answered, once, and few shards are away at a time.
 func TestDrainUnderCalls(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(24))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(24))
+	withShop(t, 3, func(s *shop) {
 		const keys = 48
 		var over atomic.Bool
 		var work sync.WaitGroup
@@ -188,7 +184,7 @@ func TestDrainUnderCalls(t *testing.T) {
 			})
 		}
 		pass(time.Second)
-		if err := s.members["n3@sim"].Quiesce(t.Context()); err != nil {
+		if err := s.node("n2@sim").Cluster.Quiesce(s.ctx("n2@sim")); err != nil {
 			t.Error(err)
 		}
 		pass(100 * time.Millisecond)
@@ -201,33 +197,32 @@ func TestDrainUnderCalls(t *testing.T) {
 		}
 		t.Log(longest)
 		//lint:ignore SA1019 the deprecated method must keep working
-		for _, f := range s.placers["n1@sim"].AllEntities(t.Context(), 0).List {
-			if f.Node != "n3@sim" && (f.Shards != 12 || f.Moves != 4) || f.Node == "n3@sim" && f.Shards+f.Awake != 0 {
+		for _, f := range s.node("n0@sim").Placer.AllEntities(s.ctx("n0@sim"), 0).List {
+			if f.Node != "n2@sim" && (f.Shards != 12 || f.Moves != 4) || f.Node == "n2@sim" && f.Shards+f.Awake != 0 {
 				t.Errorf("%+v", f)
 			}
 		}
-	})
+	}, carts)
 }
 
 // When all nodes were restarted thousands of reminders may be due: they are carried out, but not all at once.
 func TestDueRemindersAreThrottled(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		var now, most atomic.Int64
-		slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
-			most.Store(max(most.Load(), now.Add(1)))
-			take(self, 20*time.Millisecond)
-			now.Add(-1)
-			return newCart(ctx, self)
-		}
-		carts := place.Entities("cart", slow, place.Saved(store), place.Shards(1), place.Idle(2*time.Second))
-		s := open(t, carts)
+	store := newCabinet()
+	var now, most atomic.Int64
+	slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
+		most.Store(max(most.Load(), now.Add(1)))
+		take(self, 20*time.Millisecond)
+		now.Add(-1)
+		return newCart(ctx, self)
+	}
+	carts := place.Entities("cart", slow, place.Saved(store), place.Shards(1), place.Idle(2*time.Second))
+	withShop(t, 3, func(s *shop) {
 		const many = 300
 		var work sync.WaitGroup
 		for i := range many {
 			work.Go(func() {
-				if _, err := request(s, "n1@sim", carts, fmt.Sprint("user-", i), addLater{1, time.Minute}); err != nil {
+				if _, err := request(s, "n0@sim", carts, fmt.Sprint("user-", i), addLater{1, time.Minute}); err != nil {
 					t.Error(err)
 				}
 			})
@@ -243,9 +238,9 @@ func TestDueRemindersAreThrottled(t *testing.T) {
 			t.Errorf("%d were started at one time", n)
 		}
 		for i := range many {
-			if f := s.add("n1@sim", carts, fmt.Sprint("user-", i), 0); f.Items != 1 {
+			if f := s.add("n0@sim", carts, fmt.Sprint("user-", i), 0); f.Items != 1 {
 				t.Fatalf("%+v", f)
 			}
 		}
-	})
+	}, carts)
 }

@@ -5,7 +5,6 @@ package place_test
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -36,16 +35,15 @@ func init() { banyan.RegisterCast[lateOne]("late one") }
 // entity, those behind it are for its next process; so they are when one crashes it.
 func TestLateNotesOfOneThatEnds(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
-			take(self, 50*time.Millisecond)
-			return newCart(ctx, self)
-		}
-		carts := place.Entities("cart", slow, place.Saved(newCabinet()), place.Shards(1))
-		s := open(t, carts)
+	slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
+		take(self, 50*time.Millisecond)
+		return newCart(ctx, self)
+	}
+	carts := place.Entities("cart", slow, place.Saved(newCabinet()), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		for how, want := range map[string]string{"order": "[1 2 4 5]", "crash": "[1 2 4 5]"} {
-			where := s.add("n1@sim", carts, how, 1).Where
-			ctx := s.sim.Node(string(other(where))).Context(t.Context())
+			where := s.add("n0@sim", carts, how, 1).Where
+			ctx := s.ctx(string(other(where)))
 			ref, err := carts.Of(how).Resolve(ctx)
 			if err != nil {
 				t.Fatal(err)
@@ -59,22 +57,21 @@ func TestLateNotesOfOneThatEnds(t *testing.T) {
 				}
 			}
 			pass(5 * time.Second)
-			if got := s.notes("n1@sim", carts, how); got != want {
+			if got := s.notes("n0@sim", carts, how); got != want {
 				t.Errorf("%s: %s, want %s", how, got, want)
 			}
 		}
-	})
+	}, carts)
 }
 
 // TestHastySenderOfNotes: whoever has no time to wait for the node where an entity was does not make that one silent
 // for others, whose notes stay in order.
 func TestHastySenderOfNotes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
-		s := open(t, carts)
-		ctx := s.sim.Node("n3@sim").Context(t.Context())
-		if s.add("n1@sim", carts, "a", 1).Where != "n2@sim" {
-			if err := carts.Move(ctx, 0, "n2@sim"); err != nil {
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
+		ctx := s.ctx("n2@sim")
+		if s.add("n0@sim", carts, "a", 1).Where != "n1@sim" {
+			if err := carts.Move(ctx, 0, "n1@sim"); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -88,11 +85,11 @@ func TestHastySenderOfNotes(t *testing.T) {
 			t.Fatal(err)
 		}
 		pass(time.Second)
-		s.sim.Delay("n3@sim", "n2@sim", 300*time.Millisecond, 300*time.Millisecond)
+		s.Sim.Delay("n2@sim", "n1@sim", 300*time.Millisecond, 300*time.Millisecond)
 		if err := banyan.Cast(ctx, ref, lateOne{N: 1}); err != nil {
 			t.Fatal(err)
 		}
-		if err := carts.Move(s.sim.Node("n1@sim").Context(t.Context()), 0, "n1@sim"); err != nil {
+		if err := carts.Move(s.ctx("n0@sim"), 0, "n0@sim"); err != nil {
 			t.Fatal(err)
 		}
 		pass(20 * time.Millisecond) // all have heard of it
@@ -103,8 +100,8 @@ func TestHastySenderOfNotes(t *testing.T) {
 			t.Fatal(err)
 		}
 		pass(5 * time.Second)
-		if got := s.notes("n1@sim", carts, "a"); got != "[0 1 2]" {
+		if got := s.notes("n0@sim", carts, "a"); got != "[0 1 2]" {
 			t.Error(got)
 		}
-	})
+	}, carts)
 }

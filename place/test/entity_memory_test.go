@@ -7,7 +7,6 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
@@ -18,16 +17,15 @@ import (
 // longest.
 func TestEntitiesSleepWhenMemoryIsShort(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(3))
-		stay := place.Entities("stay", newCart, place.Shards(3)) // nothing is saved: they would lose what they have
-		s := open(t, carts, stay)
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(3))
+	stay := place.Entities("stay", newCart, place.Shards(3)) // nothing is saved: they would lose what they have
+	withShop(t, 3, func(s *shop) {
 		const many = 90 // megabytes
 		for i := range many {
-			s.add("n1@sim", carts, fmt.Sprint("large-", i), 1)
+			s.add("n0@sim", carts, fmt.Sprint("large-", i), 1)
 			pass(100 * time.Millisecond)
 		}
-		s.add("n1@sim", stay, "a", 1)
+		s.add("n0@sim", stay, "a", 1)
 		pass(5 * time.Second)
 		if n := awake(s, "cart"); n != many {
 			t.Fatalf("%d are awake", n)
@@ -49,12 +47,12 @@ func TestEntitiesSleepWhenMemoryIsShort(t *testing.T) {
 			t.Error("one without a saved state sleeps")
 		}
 		for i, want := range map[int]string{0: "it sleeps", many - 1: "it is awake"} {
-			if e, err := place.At("n2@sim").Entity(s.ctx("n2@sim"), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
+			if e, err := place.At("n1@sim").Entity(s.ctx("n1@sim"), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
 				t.Errorf("%d: %+v, %v", i, e, err)
 			}
 		}
-		if f := s.add("n1@sim", carts, "large-0", 1); f.Items != 2 {
+		if f := s.add("n0@sim", carts, "large-0", 1); f.Items != 2 {
 			t.Errorf("%+v", f)
 		}
-	})
+	}, carts, stay)
 }

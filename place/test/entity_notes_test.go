@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -34,17 +33,16 @@ func TestNotesFollowTheirEntity(t *testing.T) {
 	}
 	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { notesFollow(t, seed) })
+			carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(2))
+			withShop(t, 3, func(s *shop) { notesFollow(t, s, carts, seed) }, carts)
 		})
 	}
 }
 
-func notesFollow(t *testing.T, seed uint64) {
+func notesFollow(t *testing.T, s *shop, carts *place.Kind[*cart], seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 1))
-	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(2))
-	s := open(t, carts)
 	for i, a := range three {
-		s.sim.Delay(a, three[(i+1)%3], time.Millisecond, 30*time.Millisecond)
+		s.Sim.Delay(a, three[(i+1)%3], time.Millisecond, 30*time.Millisecond)
 	}
 	var over atomic.Bool
 	var work sync.WaitGroup
@@ -56,7 +54,7 @@ func notesFollow(t *testing.T, seed uint64) {
 				if sent[i]%20 == 0 {
 					m.Pause = 50 * time.Millisecond // then some wait
 				}
-				if err := banyan.Cast(s.sim.Node(three[i%3]).Context(t.Context()), carts.Of(fmt.Sprint("user-", i)), m); err != nil {
+				if err := banyan.Cast(s.ctx(three[i%3]), carts.Of(fmt.Sprint("user-", i)), m); err != nil {
 					t.Error(err)
 				}
 				pass(time.Duration(i) * time.Millisecond)
@@ -66,7 +64,7 @@ func notesFollow(t *testing.T, seed uint64) {
 	for range 6 {
 		for shard := range 2 {
 			for range 1 + random.IntN(3) {
-				ctx, cancel := context.WithTimeout(s.sim.Node("n1@sim").Context(t.Context()), time.Duration(1+random.IntN(150))*time.Millisecond)
+				ctx, cancel := context.WithTimeout(s.ctx("n0@sim"), time.Duration(1+random.IntN(150))*time.Millisecond)
 				_ = carts.Move(ctx, shard, banyan.Atom(three[random.IntN(3)])) // it goes on when nobody waits for it
 				cancel()
 			}
@@ -77,7 +75,7 @@ func notesFollow(t *testing.T, seed uint64) {
 	work.Wait()
 	pass(10 * time.Second)
 	for i, n := range sent {
-		got, err := banyan.Call(s.sim.Node("n1@sim").Context(t.Context()), carts.Of(fmt.Sprint("user-", i)), listNotes{}, banyan.Timeout(20*time.Second))
+		got, err := banyan.Call(s.ctx("n0@sim"), carts.Of(fmt.Sprint("user-", i)), listNotes{}, banyan.Timeout(20*time.Second))
 		if err != nil {
 			t.Errorf("user-%d: %v", i, err)
 		}

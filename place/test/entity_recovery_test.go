@@ -10,7 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -85,7 +84,7 @@ func (s *cabinet) saved() int {
 func request[M interface {
 	Call(*cart, *banyan.Self) (bool, error)
 }](s *shop, from string, k *place.Kind[*cart], key string, m M) (bool, error) {
-	return banyan.Call(s.sim.Node(from).Context(s.t.Context()), k.Of(key), m, banyan.Timeout(20*time.Second))
+	return banyan.Call(s.ctx(from), k.Of(key), m, banyan.Timeout(20*time.Second))
 }
 
 // remindFailing asks for a reminder whose handler fails.
@@ -119,11 +118,10 @@ func init() {
 // A reminder that was handled, and could not be saved as that, comes again, though nobody sends anything.
 func TestReminderComesAgainIfItIsNotSaved(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1))
-		s := open(t, carts)
-		if _, err := request(s, "n1@sim", carts, "a", addLater{5, 10 * time.Second}); err != nil {
+	store := newCabinet()
+	carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
+		if _, err := request(s, "n0@sim", carts, "a", addLater{5, 10 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		failed := false
@@ -138,66 +136,63 @@ func TestReminderComesAgainIfItIsNotSaved(t *testing.T) {
 		if n := store.loaded("cart:a"); !failed || n != 2 {
 			t.Errorf("it was started %d times, want 2", n)
 		}
-		if f := s.add("n1@sim", carts, "a", 0); f.Items != 5 {
+		if f := s.add("n0@sim", carts, "a", 0); f.Items != 5 {
 			t.Errorf("%+v", f)
 		}
-	})
+	}, carts)
 }
 
 // A reminder whose handler always fails is tried again and again, but with pauses.
 func TestReminderThatFails(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		failures.Store(0)
-		if _, err := request(s, "n1@sim", carts, "a", remindFailing{}); err != nil {
+		if _, err := request(s, "n0@sim", carts, "a", remindFailing{}); err != nil {
 			t.Fatal(err)
 		}
 		pass(30 * time.Second)
 		if n := failures.Load(); n < 3 || n > 20 {
 			t.Errorf("it was tried %d times in half a minute", n)
 		}
-	})
+	}, carts)
 }
 
 // What is stored of a reminder that was never set starts its entity once, not for ever.
 func TestReminderThatWasNotSet(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1), place.Idle(2*time.Second))
-		s := open(t, carts)
+	store := newCabinet()
+	carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1), place.Idle(2*time.Second))
+	withShop(t, 3, func(s *shop) {
 		store.onSave(func(_ string, st place.State) error {
 			if len(st.Reminders) > 0 {
 				return errors.New("the disk is full")
 			}
 			return nil
 		})
-		if _, err := request(s, "n1@sim", carts, "a", addLater{5, 10 * time.Second}); err == nil {
+		if _, err := request(s, "n0@sim", carts, "a", addLater{5, 10 * time.Second}); err == nil {
 			t.Fatal("it was saved")
 		}
 		pass(2 * time.Minute)
 		if n := store.loaded("cart:a"); n != 2 {
 			t.Errorf("it was started %d times, want 2", n)
 		}
-	})
+	}, carts)
 }
 
 // A shard that ends saves all its states in the time that it has, and one that falls asleep holds up nobody.
 func TestShardSavesWhatSleeps(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		carts := place.Entities("cart", newCart, place.SavedOnMove(store), place.Shards(1), place.Idle(time.Minute))
-		s := open(t, carts)
+	store := newCabinet()
+	carts := place.Entities("cart", newCart, place.SavedOnMove(store), place.Shards(1), place.Idle(time.Minute))
+	withShop(t, 3, func(s *shop) {
 		const many = 400
 		var where banyan.Atom
 		for i := range many {
-			where = s.add("n1@sim", carts, fmt.Sprint("user-", i), 1).Where
+			where = s.add("n0@sim", carts, fmt.Sprint("user-", i), 1).Where
 		}
 		store.onSave(func(string, place.State) error { pass(50 * time.Millisecond); return nil })
-		if err := s.members[string(where)].Quiesce(t.Context()); err != nil {
+		if err := s.node(string(where)).Cluster.Quiesce(s.ctx(string(where))); err != nil {
 			t.Error(err)
 		}
 		if n := store.saved(); n != many {
@@ -220,41 +215,39 @@ func TestShardSavesWhatSleeps(t *testing.T) {
 		if slowest > time.Second {
 			t.Errorf("another key has waited %v for a state that was saved", slowest)
 		}
-	})
+	}, carts)
 }
 
 // A node that has lost its lease, and so its entities, can be drained when it is back.
 func TestDrainAfterALostLease(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
+	withShop(t, 3, func(s *shop) {
 		on := map[banyan.Atom]bool{}
 		for i := range 12 {
-			on[s.add("n1@sim", carts, fmt.Sprint("user-", i), 1).Where] = true
+			on[s.add("n0@sim", carts, fmt.Sprint("user-", i), 1).Where] = true
 		}
-		if !on["n3@sim"] {
-			t.Fatal("n3 has no entity")
+		if !on["n2@sim"] {
+			t.Fatal("n2 has no entity")
 		}
-		s.sim.Isolate("n3@sim")
+		s.Sim.Isolate("n2@sim")
 		pass(10 * time.Second)
-		s.sim.HealAll()
+		s.Sim.HealAll()
 		pass(20 * time.Second)
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		ctx, cancel := context.WithTimeout(s.On(2), 20*time.Second)
 		defer cancel()
-		if err := s.members["n3@sim"].Quiesce(ctx); err != nil {
+		if err := s.node("n2@sim").Cluster.Quiesce(ctx); err != nil {
 			t.Error(err)
 		}
-	})
+	}, carts)
 }
 
 // What a killed entity was saving has come to its end before the next one reads its state.
 func TestEntityKilledWhileItSaves(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1))
-		s := open(t, carts)
-		f := s.add("n1@sim", carts, "a", 1)
+	store := newCabinet()
+	carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
+		f := s.add("n0@sim", carts, "a", 1)
 		var slow atomic.Bool
 		slow.Store(true)
 		store.onSave(func(string, place.State) error {
@@ -263,46 +256,45 @@ func TestEntityKilledWhileItSaves(t *testing.T) {
 			}
 			return nil
 		})
-		node := s.sim.Node(string(f.Where))
+		node := s.Sim.Node(string(f.Where))
 		go func() {
-			_, _ = banyan.Call(node.Context(t.Context()), carts.Of("a"), addItems{10})
+			_, _ = banyan.Call(s.ctx(string(f.Where)), carts.Of("a"), addItems{10})
 		}()
 		pass(100 * time.Millisecond)
 		pid, ok := node.Whereis("place/cart:a")
 		if !ok {
 			t.Fatal("it is not there")
 		}
-		if err := banyan.SendExit(node.Context(t.Context()), pid, banyan.ErrKill); err != nil {
+		if err := banyan.SendExit(s.ctx(string(f.Where)), pid, banyan.ErrKill); err != nil {
 			t.Fatal(err)
 		}
 		pass(10 * time.Millisecond)
-		next := s.add("n1@sim", carts, "a", 100)
+		next := s.add("n0@sim", carts, "a", 100)
 		pass(5 * time.Second)
-		if err := banyan.Cast(node.Context(t.Context()), carts.Of("a"), failNow{}); err != nil { // it is started anew
+		if err := banyan.Cast(s.ctx(string(f.Where)), carts.Of("a"), failNow{}); err != nil { // it is started anew
 			t.Fatal(err)
 		}
 		pass(time.Second)
-		if got := s.add("n1@sim", carts, "a", 0); got.Items != next.Items {
+		if got := s.add("n0@sim", carts, "a", 0); got.Items != next.Items {
 			t.Errorf("it has answered %d, and then has %d", next.Items, got.Items)
 		}
-	})
+	}, carts)
 }
 
 // Sleeping entities with many reminders cost a shard no more with time.
 func TestShardLooksNoMoreThanItMust(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
+	withShop(t, 3, func(s *shop) {
 		var where banyan.Atom
 		for i := range 120 {
 			key := fmt.Sprint("user-", i)
-			where = s.add("n1@sim", carts, key, 1).Where
-			if _, err := request(s, "n1@sim", carts, key, addLater{1, 20*time.Second + time.Duration(i)*500*time.Millisecond}); err != nil {
+			where = s.add("n0@sim", carts, key, 1).Where
+			if _, err := request(s, "n0@sim", carts, key, addLater{1, 20*time.Second + time.Duration(i)*500*time.Millisecond}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		node := s.sim.Node(string(where))
+		node := s.Sim.Node(string(where))
 		shard, _ := node.Whereis("place/cart/shard/0")
 		pass(60 * time.Second)
 		before, _ := node.Info(shard)
@@ -311,21 +303,20 @@ func TestShardLooksNoMoreThanItMust(t *testing.T) {
 		if n := after.Turns - before.Turns; !ok || n < 20 || n > 250 {
 			t.Errorf("%d messages for 20 reminders", n)
 		}
-	})
+	}, carts)
 }
 
 // A reminder that is put off takes the place of the one before, which does not come any more.
 func TestReminderPutOff(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		for range 50 {
-			if _, err := request(s, "n1@sim", carts, "a", addLater{1, time.Minute}); err != nil {
+			if _, err := request(s, "n0@sim", carts, "a", addLater{1, time.Minute}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		node := s.sim.Node(string(s.add("n1@sim", carts, "a", 0).Where))
+		node := s.Sim.Node(string(s.add("n0@sim", carts, "a", 0).Where))
 		pid, _ := node.Whereis("place/cart:a")
 		before, _ := node.Info(pid)
 		pass(2 * time.Minute)
@@ -333,49 +324,47 @@ func TestReminderPutOff(t *testing.T) {
 		if n := after.In - before.In; !ok || n != 1 {
 			t.Errorf("%d messages for one reminder", n)
 		}
-	})
+	}, carts)
 }
 
 // An entity that does not end when it is to sleep is killed, and its key goes on.
 func TestEntityThatDoesNotEnd(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Shards(1), place.Idle(5*time.Second))
-		s := open(t, carts)
-		s.add("n1@sim", carts, "stuck", 1)
+	carts := place.Entities("cart", newCart, place.Shards(1), place.Idle(5*time.Second))
+	withShop(t, 3, func(s *shop) {
+		s.add("n0@sim", carts, "stuck", 1)
 		pass(15 * time.Second)
-		if f := s.add("n1@sim", carts, "stuck", 1); f.Items != 1 {
+		if f := s.add("n0@sim", carts, "stuck", 1); f.Items != 1 {
 			t.Errorf("%+v", f)
 		}
 		pass(2 * time.Minute)
-	})
+	}, carts)
 }
 
 // Who knows an entity on a node that is silent now does not wait for that node.
 func TestEntityOnASilentNode(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
+	withShop(t, 3, func(s *shop) {
 		var there []string
 		for i := range 12 {
 			key := fmt.Sprint("user-", i)
-			if s.add("n1@sim", carts, key, 1).Where == "n3@sim" {
+			if s.add("n0@sim", carts, key, 1).Where == "n2@sim" {
 				there = append(there, key)
 			}
 		}
-		s.sim.Isolate("n3@sim")
+		s.Sim.Isolate("n2@sim")
 		pass(5 * time.Second)
 		for _, key := range there {
 			began := time.Now()
-			s.add("n1@sim", carts, key, 1)
+			s.add("n0@sim", carts, key, 1)
 			if took := time.Since(began); took > 500*time.Millisecond {
 				t.Errorf("%s: it took %v", key, took)
 			}
 		}
 		if len(there) == 0 {
-			t.Error("n3 has no entity")
+			t.Error("n2 has no entity")
 		}
-		s.sim.HealAll()
-	})
+		s.Sim.HealAll()
+	}, carts)
 }

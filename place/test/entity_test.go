@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -83,7 +82,7 @@ func init() {
 
 func (s *shop) add(from string, k *place.Kind[*cart], key string, n int) filled {
 	s.t.Helper()
-	f, err := banyan.Call(s.sim.Node(from).Context(s.t.Context()), k.Of(key), addItems{n}, banyan.Timeout(20*time.Second))
+	f, err := banyan.Call(s.ctx(from), k.Of(key), addItems{n}, banyan.Timeout(20*time.Second))
 	if err != nil {
 		s.t.Errorf("%s from %s: %v", key, from, err)
 	}
@@ -94,9 +93,8 @@ func (s *shop) add(from string, k *place.Kind[*cart], key string, n int) filled 
 // elsewhere, with what they answered and higher tokens.
 func TestEntitiesSurviveTheirNode(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(12))
-		s := openIn(t, folder(t), carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(12))
+	withShop(t, 3, func(s *shop) {
 		before := map[string]filled{}
 		on := map[banyan.Atom]int{}
 		for i := range 60 {
@@ -115,29 +113,26 @@ func TestEntitiesSurviveTheirNode(t *testing.T) {
 				t.Errorf("the keys are on %v", on)
 			}
 		}
-		s.sim.Kill("n1@sim")
-		s.close("n1@sim")
-		pass(3 * time.Second) // a call on its way to it would be lost with it
+		s.Kill(0)
 		for key, b := range before {
-			f := s.add("n2@sim", carts, key, 1)
-			if f.Items != b.Items+1 || f.Where == "n1@sim" {
+			f := s.add("n1@sim", carts, key, 1)
+			if f.Items != b.Items+1 || f.Where == "n0@sim" {
 				t.Errorf("%s was %+v, and is %+v", key, b, f)
 			}
-			if b.Where == "n1@sim" && f.Token <= b.Token || b.Where != "n1@sim" && f != (filled{key, b.Items + 1, b.Where, b.Token}) {
+			if b.Where == "n0@sim" && f.Token <= b.Token || b.Where != "n0@sim" && f != (filled{key, b.Items + 1, b.Where, b.Token}) {
 				t.Errorf("%s was %+v, and is %+v", key, b, f)
 			}
 		}
 		s.nodeReturns(carts, before)
-	})
+	}, carts)
 }
 
 // nodeReturns starts a node again that was killed: it gets its part of the shards, and no entity loses anything.
 func (s *shop) nodeReturns(carts *place.Kind[*cart], before map[string]filled) {
-	s.sim.Restart("n1@sim")
-	s.start("n1@sim", carts)
-	pass(20 * time.Second)
+	must(s.t, s.Restart(0))
+	pass(15 * time.Second)
 	on := map[banyan.Atom]int{}
-	for _, p := range s.placers["n1@sim"].List() {
+	for _, p := range s.node("n0@sim").Placer.List() {
 		if strings.HasPrefix(p.Name, "cart/shard/") {
 			on[p.Node]++
 		}
@@ -148,7 +143,7 @@ func (s *shop) nodeReturns(carts *place.Kind[*cart], before map[string]filled) {
 		}
 	}
 	for key, b := range before {
-		if f := s.add("n1@sim", carts, key, 0); f.Items != b.Items+1 || f.Token < b.Token {
+		if f := s.add("n0@sim", carts, key, 0); f.Items != b.Items+1 || f.Token < b.Token {
 			s.t.Errorf("%s was %+v, and is %+v", key, b, f)
 		}
 	}
@@ -157,12 +152,11 @@ func (s *shop) nodeReturns(carts *place.Kind[*cart], before map[string]filled) {
 // One that has nothing to do ends, and goes on with its next message, or when it is to be reminded.
 func TestEntitiesSleep(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3), place.Idle(10*time.Second))
-		s := open(t, carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3), place.Idle(10*time.Second))
+	withShop(t, 3, func(s *shop) {
 		awake := func() (list []string) {
 			for _, n := range three {
-				s.sim.Node(n).Processes(func(i banyan.ProcessInfo) bool {
+				s.Sim.Node(n).Processes(func(i banyan.ProcessInfo) bool {
 					for _, name := range i.Names {
 						if k, ok := strings.CutPrefix(string(name), "place/cart:"); ok {
 							list = append(list, k)
@@ -174,9 +168,9 @@ func TestEntitiesSleep(t *testing.T) {
 			slices.Sort(list)
 			return list
 		}
-		s.add("n1@sim", carts, "a", 1)
-		s.add("n1@sim", carts, "b", 1)
-		if _, err := banyan.Call(s.sim.Node("n2@sim").Context(t.Context()), carts.Of("b"), addLater{5, time.Minute}); err != nil {
+		s.add("n0@sim", carts, "a", 1)
+		s.add("n0@sim", carts, "b", 1)
+		if _, err := banyan.Call(s.ctx("n1@sim"), carts.Of("b"), addLater{5, time.Minute}); err != nil {
 			t.Fatal(err)
 		}
 		if got := fmt.Sprint(awake()); got != "[a b]" {
@@ -186,7 +180,7 @@ func TestEntitiesSleep(t *testing.T) {
 		if got := awake(); len(got) != 0 {
 			t.Error("awake:", got)
 		}
-		if f := s.add("n3@sim", carts, "a", 1); f.Items != 2 {
+		if f := s.add("n2@sim", carts, "a", 1); f.Items != 2 {
 			t.Errorf("%+v", f)
 		}
 		pass(31 * time.Second)
@@ -194,22 +188,21 @@ func TestEntitiesSleep(t *testing.T) {
 			t.Error("to be reminded:", got)
 		}
 		pass(30 * time.Second)
-		if f := s.add("n3@sim", carts, "b", 0); f.Items != 6 {
+		if f := s.add("n2@sim", carts, "b", 0); f.Items != 6 {
 			t.Errorf("%+v", f)
 		}
 		pass(3 * time.Minute)
-		if f := s.add("n3@sim", carts, "b", 0); f.Items != 6 {
+		if f := s.add("n2@sim", carts, "b", 0); f.Items != 6 {
 			t.Errorf("reminded twice: %+v", f)
 		}
-	})
+	}, carts)
 }
 
 // What does not start, or takes long, holds up nobody else.
 func TestEntityThatDoesNotStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Shards(1))
-		s := open(t, carts)
-		ctx := s.sim.Node("n1@sim").Context(t.Context())
+	carts := place.Entities("cart", newCart, place.Shards(1))
+	withShop(t, 3, func(s *shop) {
+		ctx := s.ctx("n0@sim")
 		go func() { _, _ = banyan.Call(ctx, carts.Of("slow"), addItems{1}, banyan.Timeout(time.Second)) }()
 		pass(100 * time.Millisecond)
 		for range 3 {
@@ -218,7 +211,7 @@ func TestEntityThatDoesNotStart(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if f := s.add("n1@sim", carts, "good", 1); f.Items != 1 {
+		if f := s.add("n0@sim", carts, "good", 1); f.Items != 1 {
 			t.Errorf("%+v", f)
 		}
 		for _, key := range []string{"", strings.Repeat("x", 201), "\xff"} {
@@ -226,5 +219,5 @@ func TestEntityThatDoesNotStart(t *testing.T) {
 				t.Errorf("%q: %v", key, err)
 			}
 		}
-	})
+	}, carts)
 }

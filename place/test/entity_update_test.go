@@ -4,9 +4,7 @@ package place_test
 
 import (
 	"fmt"
-	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
@@ -17,15 +15,14 @@ import (
 // each, those of the first node move twice, the others once, and the last node gets its part at the end.
 func TestRollingUpdateMovesEntitiesOnce(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(24))
-		s := openIn(t, folder(t), carts)
+	carts := place.Entities("cart", newCart, place.Saved(), place.Shards(24))
+	withShop(t, 3, func(s *shop) {
 		const keys = 48
 		at, moves := map[string]string{}, 0
 		look := func(items int) {
 			for i := range keys {
 				key := fmt.Sprint("user-", i)
-				f := s.add("n1@sim", carts, key, 0)
+				f := s.add("n0@sim", carts, key, 0)
 				if at[key] != "" && at[key] != string(f.Where) {
 					moves++
 				}
@@ -36,23 +33,20 @@ func TestRollingUpdateMovesEntitiesOnce(t *testing.T) {
 			}
 		}
 		for i := range keys {
-			s.add("n1@sim", carts, fmt.Sprint("user-", i), 1)
+			s.add("n0@sim", carts, fmt.Sprint("user-", i), 1)
 		}
 		look(1)
-		s.version = "2"
-		for _, n := range []string{"n2@sim", "n3@sim", "n1@sim"} {
-			if err := s.members[n].Quiesce(t.Context()); err != nil {
+		version2 := place.Bundle(carts) // other declarations make another version
+		for _, n := range []string{"n1@sim", "n2@sim", "n0@sim"} {
+			if err := s.node(n).Cluster.Quiesce(s.ctx(n)); err != nil {
 				t.Fatal(err)
 			}
-			if n != "n1@sim" {
+			if n != "n0@sim" {
 				look(1)
 			}
-			s.sim.Kill(n)
-			s.close(n)
-			pass(3 * time.Second)
-			s.sim.Restart(n)
-			s.start(n, carts)
-			pass(20 * time.Second)
+			s.Kill(s.number(n))
+			must(t, s.Update(s.number(n), version2))
+			pass(15 * time.Second)
 			look(1)
 		}
 		pass(20 * time.Second)
@@ -68,19 +62,5 @@ func TestRollingUpdateMovesEntitiesOnce(t *testing.T) {
 		if len(on) != 3 {
 			t.Errorf("they are on %v", on)
 		}
-	})
-}
-
-// folder returns a directory for databases that outlive their nodes. It is in memory if possible, which is faster.
-func folder(t *testing.T) string {
-	dir, err := os.MkdirTemp("/dev/shm", "place")
-	if err != nil {
-		return t.TempDir()
-	}
-	t.Cleanup(func() {
-		if err := os.RemoveAll(dir); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
+	}, carts)
 }

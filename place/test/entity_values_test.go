@@ -5,7 +5,6 @@ package place_test
 import (
 	"reflect"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -50,17 +49,16 @@ func init() {
 
 // TestForwardedCastsAreExact sends casts that are queued when their entity moves, and casts that arrive afterwards.
 func TestForwardedCastsAreExact(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		must := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
 		}
-		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
-		s := open(t, carts)
-		to := other(s.add("n1@sim", carts, "a", 1).Where)
-		ctx := s.sim.Node(string(to)).Context(t.Context())
+	}
+	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
+		to := other(s.add("n0@sim", carts, "a", 1).Where)
+		ctx := s.ctx(string(to))
 		ref, err := carts.Of("a").Resolve(ctx)
 		must(err)
 		cast := func() {
@@ -73,8 +71,8 @@ func TestForwardedCastsAreExact(t *testing.T) {
 		pass(time.Second)
 		cast()
 		pass(time.Second)
-		if got := s.notes("n1@sim", carts, "a"); got != "[7 1 1 1 1]" {
+		if got := s.notes("n0@sim", carts, "a"); got != "[7 1 1 1 1]" {
 			t.Errorf("got %s, want [7 1 1 1 1]", got)
 		}
-	})
+	}, carts)
 }

@@ -15,7 +15,6 @@ import (
 	"net/url"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -115,8 +114,8 @@ func TestFlattenedErrorIsLoggedOnce(t *testing.T) {
 	const warning = "I/O error was recognized only by its text"
 	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	kind := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-	synctest.Test(t, func(t *testing.T) {
-		s, log := openLogged(t, kind)
+	log := &logText{}
+	withShop(t, 3, func(s *shop) {
 		for _, c := range []struct {
 			format string
 			want   int
@@ -126,7 +125,7 @@ func TestFlattenedErrorIsLoggedOnce(t *testing.T) {
 				t.Errorf("%q: got %v and %d warnings, want a temporary error and %d", c.format, err, got, c.want)
 			}
 		}
-	})
+	}, log.option(), kind)
 }
 
 type cyclicError struct{}

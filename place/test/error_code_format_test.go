@@ -9,7 +9,6 @@ import (
 	"flag"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -47,11 +46,11 @@ func TestBackupHasErrorCode(t *testing.T) {
 	}
 	sample, err := os.ReadFile("../testdata/format-5-error-code.backup")
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		ctx := restored(t, three, sample, funds, refund).ctx(three[0])
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
 		pass(3 * time.Minute)
 		expectCents(t, ctx, "ann", 1)
-	})
+	}, restoring(sample), funds, refund)
 	select {
 	case got := <-failures:
 		if !errors.Is(got, errTillEmpty) || !errors.Is(got, context.DeadlineExceeded) {

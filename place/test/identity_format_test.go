@@ -8,7 +8,6 @@ import (
 	"flag"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -88,8 +87,8 @@ func TestBackupHasIdentities(t *testing.T) {
 	must(t, err)
 	for _, backup := range [][]byte{backup, sample} {
 		boothTurns = new(events)
-		synctest.Test(t, func(t *testing.T) {
-			ctx := restored(t, three, backup, booths, boothJob).sim.Node(three[0]).Context(t.Context())
+		servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			_, refused := pay(ctx, -1, "refused")
 			kept, _ := pay(ctx, 1, "kept")
 			undone, _ := pay(ctx, 10, "undone")
@@ -100,7 +99,7 @@ func TestBackupHasIdentities(t *testing.T) {
 			boothTurns.expect(t)
 			pass(time.Minute)
 			boothTurns.expect(t, "attempt 3")
-		})
+		}, restoring(backup), booths, boothJob)
 	}
 	jobs.expectDistinctIDs(t, 1)
 	if len(jobs.all()) != 3 {

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
@@ -53,9 +52,9 @@ func TestBackupHasIndexes(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-index.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			runners, times := declareRunners(func(*runner) (float64, bool) { return 0, false })
-			ctx := restored(t, three[:1], backup, runners).sim.Node(three[0]).Context(t.Context())
+		runners, times := declareRunners(func(*runner) (float64, bool) { return 0, false })
+		servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			expect := func(want ...place.Hit[float64]) {
 				t.Helper()
 				var got []place.Hit[float64]
@@ -71,6 +70,6 @@ func TestBackupHasIndexes(t *testing.T) {
 			expect(bob, ann)
 			must(t, runners.Delete(ctx, "bob"))
 			expect(ann)
-		})
+		}, restoring(backup), runners)
 	}
 }

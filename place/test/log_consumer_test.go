@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -227,9 +226,9 @@ func TestBackupHasEditsAndHolds(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-log-edits.backup")
 	must(t, err)
 	for _, backup := range [][]byte{backup, sample} {
-		synctest.Test(t, func(t *testing.T) {
-			var sink pickySink
-			ctx := restored(t, three, backup, rooms.kind, rooms.log.Consume("sink", sink.load)).sim.Node(three[0]).Context(t.Context())
+		var sink pickySink
+		servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			pass(20 * time.Second)
 			sink.expect(t)
 			rooms.expect(t, ctx, "a", "bad", "fixed")
@@ -239,6 +238,6 @@ func TestBackupHasEditsAndHolds(t *testing.T) {
 			if len(got) != 3 || got[0] != "fixed" || !strings.HasPrefix(got[1], "replace ") || !strings.HasPrefix(got[2], "delete ") {
 				t.Errorf("the consumer got %q, want an entry and two edits", got)
 			}
-		})
+		}, restoring(backup), rooms.kind, rooms.log.Consume("sink", sink.load))
 	}
 }

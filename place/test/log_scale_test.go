@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -51,9 +50,9 @@ func TestBackupHasLogsAndUniqueValues(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-logs.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			var later consumed
-			ctx := restored(t, three, backup, logged, kind, log.Consume("warehouse", later.add)).sim.Node(three[0]).Context(t.Context())
+		var later consumed
+		servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			must(t, turnOf(ctx, logged.Of("a"), func(_ *fund, self *banyan.Self) error { return log.Append(self, 3) }))
 			pass(5 * time.Second)
 			rows, _, err := bySlug.Page(ctx, "", 1)
@@ -62,7 +61,7 @@ func TestBackupHasLogsAndUniqueValues(t *testing.T) {
 				!errors.Is(signUp(ctx, kind, "cy", "a@x", ""), place.ErrTaken) {
 				t.Errorf("%s: consumed %v and %v; listed %v, %v", name, later.of("a"), later.of("gone"), rows, err)
 			}
-		})
+		}, restoring(backup), logged, kind, log.Consume("warehouse", later.add))
 	}
 }
 

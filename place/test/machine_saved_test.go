@@ -11,7 +11,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -350,14 +349,14 @@ func TestSampleOfMachinesOpens(t *testing.T) {
 	}
 	sample, err := os.ReadFile("../testdata/format-5-machines.backup")
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		ctx := restored(t, three[:1], sample, seatMachines, sockets).sim.Node(three[0]).Context(t.Context())
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
 		pass(90 * time.Second)
 		if log, err := banyan.Call(ctx, seatMachines.Of("a"), seatLog{}); fmt.Sprint(log) != "[free held quiet fee free]" {
 			t.Errorf("got %v: %v", log, err)
 		}
 		must(t, connected(ctx, func() error { return nil }))
-	})
+	}, restoring(sample), seatMachines, sockets)
 }
 
 // snapshotSeat saves itself, and its Restore replaces the machine.

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -267,10 +266,9 @@ func TestPlainMapBecomesMapAndBack(t *testing.T) {
 
 func TestMapInSingleton(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		banyan.RegisterCall[handle[ledger]]("%handle")
-		one := place.Singleton("ledger", zeroState[ledger], place.Transactional())
-		s := open(t, one)
+	banyan.RegisterCall[handle[ledger]]("%handle")
+	one := place.Singleton("ledger", zeroState[ledger], place.Transactional())
+	withShop(t, 3, func(s *shop) {
 		for i := range 2 {
 			if err := turnOf(s.ctx(three[0]), one, func(l *ledger, _ *banyan.Self) error {
 				if l.Orders.Len() != i {
@@ -283,7 +281,7 @@ func TestMapInSingleton(t *testing.T) {
 			}
 			s.redeclare(one)
 		}
-	})
+	}, one)
 }
 
 type seeded struct{ Cents place.Map[string, int] }

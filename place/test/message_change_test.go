@@ -4,7 +4,6 @@ package place_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -12,7 +11,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -207,13 +205,13 @@ func TestBackupHasDetailsAndHints(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-detail.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			ctx := restored(t, three, backup, v1).sim.Node(three[0]).Context(context.Background())
+		servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			first, err := banyan.Call(ctx, v1.Of("ann"), takeV1{1}, place.Once("a"))
 			pass(40 * time.Second)
 			if got, _, _ := v1.Peek(ctx, "ann"); first.Count != 1 || err != nil || got == nil || got.Total != 11 {
 				t.Errorf("%s: the reply is %v, %v, and the state %v", name, first, err, got)
 			}
-		})
+		}, restoring(backup), v1)
 	}
 }

@@ -3,16 +3,12 @@
 package place_test
 
 import (
-	"log/slog"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -39,23 +35,13 @@ func init() {
 
 const localMessageWarning = "message cannot be sent between nodes"
 
-// openStrict starts one node as servicetest does. failures counts what would fail the test.
-func openStrict(t *testing.T, placed place.Placed) (s *shop, log *logText, failures *atomic.Int64) {
-	log, failures = &logText{}, new(atomic.Int64)
-	s = openNodes(t, "", three[:1], []banyan.Option{banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))})
-	node := s.sim.Node(three[0])
-	nodelocal.Set[turn.Strict](node, func(error) { failures.Add(1) })
-	s.redeclare(placed)
-	return s, log, failures
-}
-
 func TestOneNodeReportsMissingRegistration(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for wantFailures, mode := range map[int64]place.Option{3: place.Transactional(), 0: place.Saved()} {
-			synctest.Test(t, func(t *testing.T) {
-				p := declare(mode)
-				s, log, failures := openStrict(t, p.Placed)
+			p := declare(mode)
+			log, failures := &logText{}, new(atomic.Int64)
+			withShop(t, 1, func(s *shop) {
 				ctx := s.ctx(three[0])
 				for range 2 {
 					if err := banyan.Cast(ctx, p.dest, unlistedCast{}); err != nil {
@@ -81,15 +67,15 @@ func TestOneNodeReportsMissingRegistration(t *testing.T) {
 				if n := failures.Load(); n != wantFailures {
 					t.Errorf("%d test failures, want %d", n, wantFailures)
 				}
-			})
+			}, log.option(), countFailures(failures), p.Placed)
 		}
 	})
 }
 
 func TestRegisteredAndTimerMessagesAreNotReported(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s, log, failures := openStrict(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	log, failures := &logText{}, new(atomic.Int64)
+	withShop(t, 1, func(s *shop) {
 		if _, err := banyan.Call(s.ctx(three[0]), purses.Of("ann"), nestedCall{}); err != nil {
 			t.Fatal(err)
 		}
@@ -104,5 +90,5 @@ func TestRegisteredAndTimerMessagesAreNotReported(t *testing.T) {
 		if n := log.count(localMessageWarning); n != 0 || failures.Load() != 0 {
 			t.Errorf("%d warnings and %d test failures, want none", n, failures.Load())
 		}
-	})
+	}, log.option(), countFailures(failures), purses)
 }

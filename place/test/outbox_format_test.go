@@ -11,7 +11,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -48,21 +47,20 @@ func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-outbox.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			mailed.Store(0)
-			s := restored(t, three, backup, funds, mail)
-			ctx := s.sim.Node(three[0]).Context(t.Context())
+		mailed.Store(0)
+		withShop(t, 3, func(s *shop) {
+			ctx := s.ctx(three[0])
 			//lint:ignore SA1019 the deprecated method must keep working
-			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+			for l, err := range s.node(three[0]).Placer.DeadLetters(ctx) {
 				//lint:ignore SA1019 the deprecated method must keep working
-				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
+				must(t, errors.Join(err, s.node(three[0]).Placer.RetryDeadLetter(ctx, l.ID)))
 			}
 			first, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
 			pass(40 * time.Second)
 			if got, _ := banyan.Call(ctx, funds.Of("ann"), readFund{}); got.Cents != 11115 || first.Cents != 5 || mailed.Load() != 3 || err != nil {
 				t.Errorf("%s: got %v, the reply %v, %d mailed, %v", name, got, first, mailed.Load(), err)
 			}
-		})
+		}, restoring(backup), funds, mail)
 	}
 }
 
@@ -100,15 +98,14 @@ func TestBackupHasScheduledWork(t *testing.T) {
 	must(t, err)
 	fixed.Store(true)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			ran = events{}
-			s := restored(t, three, backup, funds, job, cron)
-			node := s.sim.Node(three[0])
-			ctx := node.Context(t.Context())
+		ran = events{}
+		withShop(t, 3, func(s *shop) {
+			node := s.Sim.Node(three[0])
+			ctx := s.On(0)
 			//lint:ignore SA1019 the deprecated method must keep working
-			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+			for l, err := range s.node(three[0]).Placer.DeadLetters(ctx) {
 				//lint:ignore SA1019 the deprecated method must keep working
-				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
+				must(t, errors.Join(err, s.node(three[0]).Placer.RetryDeadLetter(ctx, l.ID)))
 			}
 			pass(70 * time.Second)
 			ran.expect(t, "reminder", "cron")
@@ -117,6 +114,6 @@ func TestBackupHasScheduledWork(t *testing.T) {
 			if all := ran.all(); len(all) != 523 || !slices.Contains(all, "new") {
 				t.Errorf("%s: %d of 523 ran", name, len(all))
 			}
-		})
+		}, restoring(backup), funds, job, cron)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -21,9 +20,8 @@ import (
 
 func TestRemindersFireInDueOrder(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		now := time.Now()
 		times := []time.Time{time.Unix(math.MinInt64/2, 0), {}, time.Unix(0, 0), now.Add(-time.Second),
 			now.Add(2 * time.Second), now.Add(3 * time.Second), time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC), time.Unix(1<<62, 0)}
@@ -34,40 +32,38 @@ func TestRemindersFireInDueOrder(t *testing.T) {
 			return err
 		}))
 		for _, name := range three { // two more become due while no node runs the entity
-			s.placers[name].Close()
+			s.node(name).Placer.Close()
 		}
 		pass(time.Minute)
 		s.redeclare(purses)
 		if got, want := s.must(purses.Of("ann"), peek).Log, strings.Split("012345", ""); !slices.Equal(got, want) {
 			t.Errorf("fired %q, want %q", got, want)
 		}
-	})
+	}, purses)
 }
 
 func TestRemindersFromConstructor(t *testing.T) {
 	needs.Time(t)
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
-		synctest.Test(t, func(t *testing.T) {
-			once, every := logLine("once"), addCents(1)
-			purses := place.Entities("purse", func(_ context.Context, self *banyan.Self) (*purse, error) {
-				return &purse{}, errors.Join(place.Remind(self, "once", time.Now().Add(50*time.Second), once),
-					place.RemindEvery(self, "every", 20*time.Second, every))
-			}, mode, place.Shards(1), place.Idle(time.Second))
-			s := open(t, purses)
+		once, every := logLine("once"), addCents(1)
+		purses := place.Entities("purse", func(_ context.Context, self *banyan.Self) (*purse, error) {
+			return &purse{}, errors.Join(place.Remind(self, "once", time.Now().Add(50*time.Second), once),
+				place.RemindEvery(self, "every", 20*time.Second, every))
+		}, mode, place.Shards(1), place.Idle(time.Second))
+		withShop(t, 3, func(s *shop) {
 			s.must(purses.Of("ann"), peek)
 			pass(70 * time.Second) // the wake-ups at 20 and 40 s must not postpone the first reminder
 			if got := s.must(purses.Of("ann"), peek); got.Cents != 3 || len(got.Log) != 1 {
 				t.Errorf("after 70 s: %+v, want 3 cents and one line", got)
 			}
-		})
+		}, purses)
 	}
 }
 
 func TestRepeatingReminders(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Second))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Second))
+	withShop(t, 3, func(s *shop) {
 		stamp := do(func(p *purse, _ *banyan.Self) error {
 			p.Log = append(p.Log, time.Now().UTC().Format("15:04:05"))
 			return nil
@@ -85,8 +81,9 @@ func TestRepeatingReminders(t *testing.T) {
 				place.RemindEvery(self, "every", 25*time.Second, addCents(1)))
 		}))
 		pass(60 * time.Second)
-		s.sim.Kill(string(s.must(purses.Of("ann"), peek).Node))
-		s.names = slices.DeleteFunc(slices.Clone(three), func(n string) bool { return s.sim.Node(n) == nil || s.placers[n].Ready() != nil })
+		holder := string(s.must(purses.Of("ann"), peek).Node)
+		s.Sim.Kill(holder)
+		s.names = slices.DeleteFunc(slices.Clone(three), func(n string) bool { return n == holder })
 		pass(70 * time.Second)
 		got := s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			return errors.Join(place.Remind(self, "cron", time.Time{}, nil), place.Remind(self, "every", time.Time{}, nil))
@@ -98,14 +95,13 @@ func TestRepeatingReminders(t *testing.T) {
 		if after := s.must(purses.Of("ann"), peek); after.Cents != got.Cents || len(after.Log) != len(got.Log) {
 			t.Errorf("canceled reminders fired: %+v", after)
 		}
-	})
+	}, purses)
 }
 
 func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		var attempts atomic.Int64
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			failing := do(func(p *purse, _ *banyan.Self) error {
@@ -120,7 +116,7 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 		}))
 		for range 100 {
 			pass(100 * time.Millisecond)
-			if _, err := banyan.Call(s.ctx("n1@sim"), purses.Of("ann"), addCents(1), banyan.Timeout(time.Second)); err != nil {
+			if _, err := banyan.Call(s.ctx("n0@sim"), purses.Of("ann"), addCents(1), banyan.Timeout(time.Second)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -131,20 +127,19 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 		if s.must(purses.Of("ann"), peek).Cents != 1100 {
 			t.Error("the reminder did not take effect exactly once")
 		}
-	})
+	}, purses)
 }
 
 func TestHangingConstructorsDelayOnlyTheirKeys(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		var hang atomic.Bool
-		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
-			if hang.Load() && place.Key(self) != "healthy" {
-				<-ctx.Done()
-			}
-			return newPurse(ctx, self)
-		}, place.Transactional(), place.Shards(1), place.Idle(time.Second))
-		s := open(t, purses)
+	var hang atomic.Bool
+	purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+		if hang.Load() && place.Key(self) != "healthy" {
+			<-ctx.Done()
+		}
+		return newPurse(ctx, self)
+	}, place.Transactional(), place.Shards(1), place.Idle(time.Second))
+	withShop(t, 3, func(s *shop) {
 		var fired atomic.Int64
 		fire, due := do(func(*purse, *banyan.Self) error { fired.Add(1); return nil }), time.Now().Add(20*time.Second)
 		const hanging = 200
@@ -162,5 +157,5 @@ func TestHangingConstructorsDelayOnlyTheirKeys(t *testing.T) {
 		if fired.Load() != hanging+1 {
 			t.Errorf("%d reminders fired after the constructors timed out, want %d", fired.Load(), hanging+1)
 		}
-	})
+	}, purses)
 }

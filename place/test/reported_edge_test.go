@@ -4,7 +4,6 @@ package place_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -84,8 +83,7 @@ func TestAwakeEntityExpires(t *testing.T) {
 		"SavedOnMove": place.SavedOnMove(), "SavedEvery": place.SavedEvery(time.Second), "Saved": place.Saved(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := repOpen(t, repHooks{}, mode, place.ExpireAfter(2*time.Second))
+			newRepWorld(repHooks{}, mode, place.ExpireAfter(2*time.Second)).run(t, func(w *repWorld) {
 				w.do("a", repAdd)
 				pass(10 * time.Second)
 				w.want("a", 0)

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -94,29 +93,36 @@ func init() {
 
 var errRepRefused = errors.New("refused")
 
-// repOpen starts the cluster. It must be called in a bubble.
-func repOpen(t *testing.T, hooks repHooks, opts ...place.Option) *repWorld {
+// newRepWorld declares the kind. It does not start a cluster.
+func newRepWorld(hooks repHooks, opts ...place.Option) *repWorld {
 	w := &repWorld{hooks: hooks}
 	w.kind = place.Entities("rep", func(_ context.Context, self *banyan.Self) (*repState, error) {
 		w.starts.Add(1)
 		e := &repState{w: w}
 		return e, hooks.construct.run(e, self)
 	}, append(opts, place.Shards(3))...)
-	nodes := three[:1]
-	if hooks.cluster {
-		nodes = three
-	}
-	w.shop = openNodes(t, "", nodes, nil, w.kind)
 	return w
+}
+
+// run starts the cluster and calls f.
+func (w *repWorld) run(t *testing.T, f func(w *repWorld)) {
+	nodes := 1
+	if w.hooks.cluster {
+		nodes = 3
+	}
+	withShop(t, nodes, func(s *shop) {
+		w.shop = s
+		f(w)
+	}, w.kind)
 }
 
 // repRun runs f against a Transactional kind, in virtual time.
 func repRun(t *testing.T, hooks repHooks, f func(w *repWorld), opts ...place.Option) {
-	synctest.Test(t, func(t *testing.T) { f(repOpen(t, hooks, append(opts, place.Transactional())...)) })
+	newRepWorld(hooks, append(opts, place.Transactional())...).run(t, f)
 }
 
 func (w *repWorld) ctx() context.Context {
-	return banyan.Within(w.sim.Node("n1@sim").Context(w.t.Context()), 20*time.Second)
+	return banyan.Within(w.On(0), 20*time.Second)
 }
 
 func (w *repWorld) try(key string, f repFunc) (repView, error) {
@@ -218,19 +224,19 @@ func (c repCronCase) run(t *testing.T) {
 	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
-	synctest.Test(t, func(t *testing.T) {
-		pass(time.Until(first) - 10*time.Second)
-		w := repOpen(t, repHooks{}, place.Transactional())
+	w := newRepWorld(repHooks{}, place.Transactional())
+	launch{names: three[:1], at: first.Add(-10 * time.Second)}.run(t, func(s *shop) {
+		w.shop = s
 		w.do("a", func(_ *repState, self *banyan.Self) error {
 			return place.RemindCron(self, "c", c.schedule, repRing{"c"})
 		})
 		pass(time.Until(first) + time.Second)
 		w.want("a", 0, "c")
-		info, err := place.At("n1@sim").Entity(w.ctx(), "rep", "a")
+		info, err := place.At("n0@sim").Entity(w.ctx(), "rep", "a")
 		if err != nil || !info.Remind.Equal(second) {
 			t.Errorf("next occurrence = %v, %v; want %v", info.Remind.UTC(), err, second.UTC())
 		}
-	})
+	}, w.kind)
 }
 
 // A cron reminder follows the local time of its zone across clock changes, and finds rare dates.
@@ -372,7 +378,7 @@ func TestReportedManyRemindersAtOnce(t *testing.T) {
 			w.do(key, func(_ *repState, self *banyan.Self) error { return place.Remind(self, "r", due, repRing{"r"}) })
 		})
 		pass(time.Until(due) + 10*time.Millisecond)
-		w.sim.Kill("n3@sim")
+		w.Sim.Kill("n2@sim")
 		pass(6 * time.Second)
 		w.staysAsleep(time.Second)
 		if n := w.rings.Load(); n < 300 {
@@ -452,8 +458,7 @@ func TestReportedFailingReminder(t *testing.T) {
 	}
 	for name, mode := range map[string]place.Option{"Saved": place.Saved(), "Transactional": place.Transactional()} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := repOpen(t, repHooks{ring: ring}, mode)
+			newRepWorld(repHooks{ring: ring}, mode).run(t, func(w *repWorld) {
 				w.do("a", repIn("r", time.Second))
 				pass(4 * time.Second)
 				w.want("a", 0, "r")

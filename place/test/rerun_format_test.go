@@ -9,7 +9,6 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -87,12 +86,11 @@ func TestBackupHasNestedOutcomes(t *testing.T) {
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
 		meterSteps.Store(0)
 		meterBills.Store(0)
-		synctest.Test(t, func(t *testing.T) {
-			restored(t, three, backup, meters, lazyMeters)
+		servicetest.RunService(t, 3, func(*servicetest.Cluster) {
 			pass(20 * time.Second)
 			if meterBills.Load() != 1 || meterSteps.Load() != 0 {
 				t.Errorf("%s: %d bills, which repeated %d calls", name, meterBills.Load(), meterSteps.Load())
 			}
-		})
+		}, restoring(backup), meters, lazyMeters)
 	}
 }

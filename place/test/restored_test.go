@@ -4,80 +4,14 @@ package place_test
 
 import (
 	"bytes"
-	"context"
-	"net"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/cluster/discover"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
-
-// restored starts nodes with a new database, restores a backup into it if there is one, and then has places.
-func restored(t *testing.T, names []string, backup []byte, placed ...place.Placed) *shop {
-	s := &shop{t: t, members: map[string]*cluster.Cluster{}, dbs: map[string]*db.DB{}, placers: map[string]*place.Placer{}}
-	s.sim = banyantest.Cluster(t, banyantest.Nodes(names...))
-	var expect []banyan.Atom
-	for _, name := range names {
-		expect = append(expect, banyan.Atom(name))
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	each := func(f func(name string) error) {
-		var work sync.WaitGroup
-		for _, name := range names {
-			work.Go(func() {
-				if err := f(name); err != nil {
-					t.Errorf("%s: %v", name, err)
-				}
-			})
-		}
-		work.Wait()
-		if t.Failed() {
-			t.FailNow()
-		}
-	}
-	addr := func(name string) string { return net.JoinHostPort(s.sim.Host(name).IP().String(), "7946") }
-	each(func(name string) error {
-		c, err := cluster.Start(ctx, s.sim.Node(name), cluster.Config{Secret: "secret", Listen: addr(name), Network: s.sim.Host(name),
-			Discovery: []cluster.Discovery{discover.Static(addr(names[0]))}})
-		if err != nil {
-			return err
-		}
-		d, err := db.Start(ctx, s.sim.Node(name), db.Options{Expect: expect})
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.members[name], s.dbs[name] = c, d
-		return err
-	})
-	if backup != nil {
-		if err := s.dbs[names[0]].Restore(ctx, bytes.NewReader(backup)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	each(func(name string) error {
-		p, err := place.Start(ctx, s.members[name], s.dbs[name], placed...)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.placers[name] = p
-		return err
-	})
-	t.Cleanup(func() {
-		for _, name := range names {
-			s.close(name)
-		}
-	})
-	pass(5 * time.Second)
-	return s
-}
 
 // TestRestoredIntoNewDatabase: what was placed goes on in a new database, on nodes of the same names and of others,
 // with its state and with tokens higher than all before; and what that saves can be restored again.
@@ -85,14 +19,12 @@ func TestRestoredIntoNewDatabase(t *testing.T) {
 	needs.Time(t)
 	var backup []byte
 	var last uint64 // token of all so far
-	for round, names := range [][]string{three, three, {"new1@sim", "new2@sim", "new3@sim"}, {"alone@sim"}} {
-		synctest.Test(t, func(t *testing.T) {
-			pass(time.Duration(round) * time.Hour) // each bubble begins at the same time
-			carts := place.Entities("cart", newCart, place.Saved(), place.Shards(4))
-			tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("till", newTill), place.Count(2), place.Saved()))
-			s := restored(t, names, backup, drawer, carts, tree)
+	for round, names := range [][]string{three, three, {"n3@sim", "n4@sim", "n5@sim"}, {"n6@sim"}} {
+		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(4))
+		tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("till", newTill), place.Count(2), place.Saved()))
+		launch{names: names, at: bubbleStart.Add(time.Duration(round) * time.Hour), backup: backup}.run(t, func(s *shop) {
 			from := names[0]
-			ctx := s.sim.Node(from).Context(t.Context())
+			ctx := s.ctx(from)
 			highest := last
 			for turn := 1; turn <= 2; turn++ { // each is loaded and saved, and then saved again
 				want := 2*round + turn
@@ -123,11 +55,11 @@ func TestRestoredIntoNewDatabase(t *testing.T) {
 				t.Errorf("round %d: what was stopped on purpose: %+v, %v", round, e, err)
 			}
 			var file bytes.Buffer
-			if err := s.dbs[from].Backup(ctx, &file); err != nil {
+			if err := s.node(from).DB.Backup(ctx, &file); err != nil {
 				t.Fatal(err)
 			}
 			backup, last = file.Bytes(), highest
-		})
+		}, drawer, carts, tree)
 		if t.Failed() {
 			return
 		}

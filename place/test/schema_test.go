@@ -7,7 +7,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -15,21 +14,6 @@ import (
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
-
-// attempt restarts package place on the only node of s, and returns the error if the build is refused.
-func (s *shop) attempt(placed ...place.Placed) error {
-	name := s.names[0]
-	s.placers[name].Close()
-	p, err := place.Start(s.t.Context(), s.members[name], s.dbs[name], placed...)
-	if err == nil {
-		s.placers[name] = p
-	}
-	return err
-}
-
-func openOne(t *testing.T, placed ...place.Placed) *shop {
-	return openNodes(t, "", three[:1], nil, placed...)
-}
 
 type writeOnly struct{ N int }
 
@@ -54,8 +38,7 @@ func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
 	type job struct{ Done chan bool }
 	type queue struct{ Jobs []job }
 	type byPointer struct{ Seen map[*int]bool }
-	synctest.Test(t, func(t *testing.T) {
-		s := openOne(t)
+	withShop(t, 1, func(s *shop) {
 		for want, placed := range map[string]place.Placed{
 			"field Jobs[].Done: a chan bool cannot be saved": build[queue](),
 			"no exported field": place.Singleton("one", zeroState[hidden], place.Saved()),
@@ -69,9 +52,9 @@ func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
 			"still has Cents":                              build[ledger](place.Drop("Cents")),
 			`reminder "%bad_alarm" (place_test.badAlarm) cannot be saved: field Until.hours`: build[alarmed](),
 		} {
-			expectError(t, s.attempt(placed), want)
+			expectError(t, s.Update(0, placed), want)
 		}
-		if err := s.attempt(buildAs[byPointer](place.Saved())); err != nil {
+		if err := s.Update(0, buildAs[byPointer](place.Saved())); err != nil {
 			t.Errorf("what an earlier release accepted: %v", err)
 		}
 	})
@@ -106,8 +89,7 @@ func TestSchemaHistory(t *testing.T) {
 	}
 	type counted struct{ N, Flag int }
 	other := func(saving place.Option) place.Placed { return place.Singleton("other", zeroState[first], saving) }
-	synctest.Test(t, func(t *testing.T) {
-		s := openOne(t, build[first](), other(place.Saved()))
+	withShop(t, 1, func(s *shop) {
 		for i, step := range []struct {
 			placed []place.Placed
 			want   string
@@ -127,13 +109,13 @@ func TestSchemaHistory(t *testing.T) {
 			{[]place.Placed{build[struct{ C bool }]()}, "an earlier build saved it with Snapshot"},
 			{[]place.Placed{build[first]()}, ""},
 		} {
-			if err := s.attempt(step.placed...); step.want != "" {
+			if err := s.Update(0, step.placed...); step.want != "" {
 				expectError(t, err, step.want)
 			} else if err != nil {
 				t.Errorf("step %d: %v", i, err)
 			}
 		}
-	})
+	}, build[first](), other(place.Saved()))
 }
 
 // TestRenameInStoreOfAnotherCluster has no history of schemas to go by.
@@ -141,21 +123,21 @@ func TestRenameInStoreOfAnotherCluster(t *testing.T) {
 	type before struct{ Balance int }
 	type after struct{ Cents int }
 	store := place.Transactional(&memory{})
-	synctest.Test(t, func(t *testing.T) {
-		wallets := buildAs[before](store)
-		if err := turnOf(openOne(t, wallets).ctx(three[0]), wallets.Of("ann"), func(s *before, _ *banyan.Self) error {
+	wallets := buildAs[before](store)
+	withShop(t, 1, func(s *shop) {
+		if err := turnOf(s.On(0), wallets.Of("ann"), func(s *before, _ *banyan.Self) error {
 			s.Balance = 5000
 			return nil
 		}); err != nil {
 			t.Fatal(err)
 		}
-	})
-	synctest.Test(t, func(t *testing.T) {
-		pass(time.Hour) // the tokens of a new database begin at its time
-		wallets := buildAs[after](store)
-		err := turnOf(openOne(t, wallets).ctx(three[0]), wallets.Of("ann"), func(*after, *banyan.Self) error { return nil })
+	}, wallets)
+	renamed := buildAs[after](store)
+	// The tokens of a new database begin at its time.
+	launch{names: three[:1], at: bubbleStart.Add(time.Hour)}.run(t, func(s *shop) {
+		err := turnOf(s.On(0), renamed.Of("ann"), func(*after, *banyan.Self) error { return nil })
 		expectError(t, err, "has the field Balance and lacks Cents", `place:"Balance"`)
-	})
+	}, renamed)
 }
 
 type counting interface{ count() int }
@@ -167,16 +149,15 @@ type countUp struct{}
 func (countUp) Call(c counting, _ *banyan.Self) (int, error) { return c.count(), nil }
 
 func TestStateBehindInterface(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		one := place.Singleton("one", func(context.Context, *banyan.Self) (counting, error) { return &alarmV1{}, nil }, place.Saved())
-		s := openOne(t, one)
+	one := place.Singleton("one", func(context.Context, *banyan.Self) (counting, error) { return &alarmV1{}, nil }, place.Saved())
+	withShop(t, 1, func(s *shop) {
 		for want := 1; want <= 2; want++ {
 			if n, err := banyan.Call(s.ctx(three[0]), one, countUp{}); n != want || err != nil {
 				t.Errorf("got %d, %v, want %d", n, err, want)
 			}
 			s.redeclare(one)
 		}
-	})
+	}, one)
 }
 
 func TestUnsavableTurnIsRolledBack(t *testing.T) {
@@ -188,9 +169,9 @@ func TestUnsavableTurnIsRolledBack(t *testing.T) {
 		Meta  any
 	}
 	for _, saving := range []place.Option{place.Transactional(), place.Saved()} {
-		synctest.Test(t, func(t *testing.T) {
-			pages := buildAs[page](saving)
-			s, log := openLogged(t, pages)
+		pages := buildAs[page](saving)
+		log := &logText{}
+		withShop(t, 3, func(s *shop) {
 			var process banyan.PID
 			write := func(from string, f func(*page)) error {
 				return turnOf(s.ctx(from), pages.Of("home"), func(p *page, self *banyan.Self) error {
@@ -222,6 +203,6 @@ func TestUnsavableTurnIsRolledBack(t *testing.T) {
 			if log.count("saved state is large") != 1 || log.count("field=Text") != 1 {
 				t.Error("want one warning that names the field")
 			}
-		})
+		}, log.option(), pages)
 	}
 }

@@ -4,7 +4,6 @@ package place_test
 
 import (
 	"context"
-	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -106,8 +105,6 @@ func init() {
 	banyan.RegisterType[purseOwner]("#{}")
 }
 
-func (s *shop) ctx(node string) context.Context { return s.sim.Node(node).Context(s.t.Context()) }
-
 func (s *shop) try(to banyan.Dest[*purse], m scripted) (purseView, error) {
 	return banyan.Call(s.ctx(s.names[0]), to, m, banyan.Timeout(time.Minute))
 }
@@ -137,12 +134,6 @@ func (s *shop) begin(to banyan.Dest[*purse], m scripted) <-chan pursed {
 	return result
 }
 
-func openLogged(t *testing.T, placed ...place.Placed) (*shop, *logText) {
-	log := &logText{}
-	logger := banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))
-	return openNodes(t, "", three, []banyan.Option{logger}, placed...), log
-}
-
 // placedPurse is a purse as a singleton, a child of a tree or an entity.
 type placedPurse struct {
 	place.Placed
@@ -155,7 +146,7 @@ func (p placedPurse) moveAway(s *shop, from banyan.Atom) error {
 	ctx, cancel := context.WithTimeout(s.ctx(s.names[0]), time.Minute)
 	defer cancel()
 	//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
-	return s.placers[s.names[0]].Move(ctx, p.name, other(from))
+	return s.node(s.names[0]).Placer.Move(ctx, p.name, other(from))
 }
 
 // eachSort runs f as a subtest for each sort of placed process.

@@ -16,7 +16,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -27,9 +26,10 @@ import (
 // The samples in testdata stand for the data of users. Never replace one: add another when the format changes.
 var writeSample = flag.String("write-sample", "", "write samples of the current format to the new files `name`.zip and name.backup")
 
+// sampleNode is the node whose database the sample directories have.
 const sampleNode = "n1@sim"
 
-// unzipSample unpacks a database directory where openNodes looks for that of sampleNode.
+// unzipSample unpacks a database directory of sampleNode.
 func unzipSample(t *testing.T, name string) (dir string) {
 	t.Helper()
 	from, err := zip.OpenReader(name)
@@ -38,7 +38,7 @@ func unzipSample(t *testing.T, name string) (dir string) {
 	}
 	defer from.Close()
 	dir = t.TempDir()
-	if err := os.CopyFS(filepath.Join(dir, sampleNode), from); err != nil {
+	if err := os.CopyFS(dir, from); err != nil {
 		t.Fatal(err)
 	}
 	return dir
@@ -126,28 +126,21 @@ func expectReply(t *testing.T, what, want string) func(string, error) {
 func TestSavedStatesOpen(t *testing.T) {
 	needs.Time(t)
 	dir := unzipSample(t, "../testdata/saved-states.zip")
-	synctest.Test(t, func(t *testing.T) {
-		fields := place.Singleton("fields", func(context.Context, *banyan.Self) (*sampleFields, error) {
-			return &sampleFields{Later: "default"}, nil
-		}, place.Saved())
-		own := place.Singleton("own", func(context.Context, *banyan.Self) (*sampleOwn, error) { return &sampleOwn{}, nil }, place.Saved())
-		s := openNodes(t, dir, []string{sampleNode}, nil, fields, own)
+	fields := place.Singleton("fields", func(context.Context, *banyan.Self) (*sampleFields, error) {
+		return &sampleFields{Later: "default"}, nil
+	}, place.Saved())
+	own := place.Singleton("own", func(context.Context, *banyan.Self) (*sampleOwn, error) { return &sampleOwn{}, nil }, place.Saved())
+	launch{names: []string{sampleNode}, dir: dir}.run(t, func(s *shop) {
 		check := func(when string) {
-			ctx := s.sim.Node(sampleNode).Context(t.Context())
+			ctx := s.ctx(sampleNode)
 			expectReply(t, "fields "+when, "{7 map[nuts:3] default}")(banyan.Call(ctx, fields, showFields{}))
 			expectReply(t, "own "+when, "{3 sealed}")(banyan.Call(ctx, own, showOwn{}))
 		}
 		check("before the upgrade")
-		err := s.dbs[sampleNode].Upgrade(t.Context())
-		if err == nil {
-			s.placers[sampleNode].Close()
-			s.placers[sampleNode], err = place.Start(t.Context(), s.members[sampleNode], s.dbs[sampleNode], fields, own)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		must(t, s.node(sampleNode).DB.Upgrade(s.ctx(sampleNode)))
+		s.redeclareOn(sampleNode, fields, own)
 		check("after the upgrade")
-	})
+	}, fields, own)
 }
 
 // sampleArchive has a value of each sort that the CBOR format tags.
@@ -208,30 +201,26 @@ func TestFormat4Opens(t *testing.T) {
 func openSample(t *testing.T, name string, archive *sampleArchive) {
 	t.Run("directory", func(t *testing.T) {
 		dir := unzipSample(t, name+".zip")
-		if format, err := os.ReadFile(filepath.Join(dir, sampleNode, "format")); err != nil || string(format) != "4\n" {
+		if format, err := os.ReadFile(filepath.Join(dir, "format")); err != nil || string(format) != "4\n" {
 			t.Fatalf("the sample has format %q, %v", format, err)
 		}
-		synctest.Test(t, func(t *testing.T) {
-			pass(time.Hour)
-			p := newSampleProgram()
-			p.check(t, openNodes(t, dir, []string{sampleNode}, nil, p.placed()...), archive)
-		})
+		p := newSampleProgram()
+		l := launch{names: []string{sampleNode}, at: bubbleStart.Add(time.Hour), dir: dir}
+		l.run(t, func(s *shop) { p.check(t, s, archive) }, p.placed()...)
 	})
 	t.Run("backup", func(t *testing.T) {
 		backup, err := os.ReadFile(name + ".backup")
 		if err != nil || !strings.HasPrefix(string(backup), "banyan db backup 2\n") {
 			t.Fatalf("the sample begins with %.19q, %v", backup, err)
 		}
-		synctest.Test(t, func(t *testing.T) {
-			pass(time.Hour)
-			p := newSampleProgram()
-			p.check(t, restored(t, three, backup, p.placed()...), archive)
-		})
+		p := newSampleProgram()
+		l := launch{names: three, at: bubbleStart.Add(time.Hour), backup: backup}
+		l.run(t, func(s *shop) { p.check(t, s, archive) }, p.placed()...)
 	})
 }
 
 func (p sampleProgram) check(t *testing.T, s *shop, archive *sampleArchive) {
-	ctx := s.sim.Node(sampleNode).Context(t.Context())
+	ctx := s.ctx(sampleNode)
 	var got string
 	err := turnOf(ctx, p.archives.Of("ann"), func(s *sampleArchive, _ *banyan.Self) error { got = s.String(); return nil })
 	expectReply(t, "archive", archive.String())(got, err)
@@ -254,10 +243,9 @@ func TestWriteSample(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var backup, archive bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
-		p := newSampleProgram()
-		s := openNodes(t, dir, []string{sampleNode}, nil, p.placed()...)
-		ctx := s.sim.Node(sampleNode).Context(t.Context())
+	p := newSampleProgram()
+	launch{names: []string{sampleNode}, dir: dir}.run(t, func(s *shop) {
+		ctx := s.ctx(sampleNode)
 		for key, cents := range map[string]int{"ann": 100, "bob": 250, "gone": 5} {
 			expectReply(t, key, "")(banyan.Call(ctx, p.accounts.Of(key), sampleChange{Cents: cents}))
 		}
@@ -267,11 +255,10 @@ func TestWriteSample(t *testing.T) {
 		expectReply(t, "visit", "")(banyan.Call(ctx, p.visits.Of("ann"), sampleChange{Cents: 1}))
 		expectReply(t, "total", "")(banyan.Call(ctx, p.total, sampleChange{Cents: 350}))
 		err := turnOf(ctx, p.archives.Of("ann"), func(s *sampleArchive, _ *banyan.Self) error { s.fill(); return nil })
-		if err := errors.Join(err, p.accounts.Delete(ctx, "gone"), s.dbs[sampleNode].Backup(ctx, &backup)); err != nil {
+		if err := errors.Join(err, p.accounts.Delete(ctx, "gone"), s.node(sampleNode).DB.Backup(ctx, &backup)); err != nil {
 			t.Fatal(err)
 		}
-	})
-	dir = filepath.Join(dir, sampleNode)
+	}, p.placed()...)
 	z := zip.NewWriter(&archive)
 	// The lock file names the process that had the directory open.
 	if err := errors.Join(os.Remove(filepath.Join(dir, "lock")), z.AddFS(os.DirFS(dir)), z.Close()); err != nil || t.Failed() {

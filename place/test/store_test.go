@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
@@ -125,36 +123,18 @@ func (m write) Call(s *secret, _ *banyan.Self) (string, error) {
 
 // single is a node that takes part alone.
 type single struct {
-	node *banyan.Node
-	ctx  context.Context
-	p    *place.Placer
+	*shop
+	ctx context.Context
 }
 
-func startAlone(t *testing.T, placed ...place.Placed) *single {
+// withSingle runs f on one node with a database from db.Open. It calls f as soon as package place has started.
+func withSingle(t *testing.T, f func(*single), placed ...place.Placed) {
 	t.Helper()
-	sim := banyantest.Cluster(t, banyantest.Nodes("n1@sim"))
-	node := sim.Node("n1@sim")
-	ctx := node.Context(t.Context())
-	c, err := cluster.Start(ctx, node, (&shop{sim: sim}).config("n1@sim"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	d, err := db.Open("")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := place.Start(ctx, c, d, placed...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		p.Close()
-		p.Close() // is nothing more
-		if err := d.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return &single{node, ctx, p}
+	withShop(t, 1, func(s *shop) {
+		s.redeclareOn(three[0], placed...)
+		f(&single{s, s.On(0)})
+		s.Service(0).Placer.Close() // servicetest closes it again, which must have no effect
+	}, databases(func(context.Context, *banyan.Node, db.Options) (*db.DB, error) { return db.Open("") }))
 }
 
 func ask[S, R any, Q banyan.Query[S, R]](t *testing.T, s *single, to *place.Single[S], q Q) R {
@@ -168,10 +148,9 @@ func ask[S, R any, Q banyan.Query[S, R]](t *testing.T, s *single, to *place.Sing
 
 // TestSavedCosts: a call that changes the state is one save, one that does not is none.
 func TestSavedCosts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &memory{}
-		store := place.Singleton("stock", newStock, place.Saved(m))
-		s := startAlone(t, store)
+	m := &memory{}
+	store := place.Singleton("stock", newStock, place.Saved(m))
+	withSingle(t, func(s *single) {
 		for _, what := range []string{"nuts", "bolts", "nails", "screws", "hooks", "rings"} {
 			ask(t, s, store, add{what, 1})
 		}
@@ -184,7 +163,7 @@ func TestSavedCosts(t *testing.T) {
 		if n, _ := m.seen(); n != 6 {
 			t.Errorf("20 looks took %d saves", n-6)
 		}
-	})
+	}, store)
 }
 
 // kill ends the process of a singleton, as a supervisor does with one that does not stop.
@@ -201,10 +180,9 @@ func kill[S any](t *testing.T, s *single, to *place.Single[S]) {
 
 // TestOwnForm: Snapshot and Restore are used where the state has them.
 func TestOwnForm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &memory{}
-		diary := place.Singleton("diary", newSecret, place.Saved(m))
-		s := startAlone(t, diary)
+	m := &memory{}
+	diary := place.Singleton("diary", newSecret, place.Saved(m))
+	withSingle(t, func(s *single) {
 		if was := ask(t, s, diary, write{"hidden"}); was != "new" {
 			t.Errorf("at first it is %q", was)
 		}
@@ -215,16 +193,15 @@ func TestOwnForm(t *testing.T) {
 		if was := ask(t, s, diary, write{}); was != "hidden" {
 			t.Errorf("after a restart it is %q", was)
 		}
-	})
+	}, diary)
 }
 
 // TestUnreadableStays: a state that this program cannot read is not overwritten, and the callers hear of an error.
 func TestUnreadableStays(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		odd := place.State{Version: 9, Data: []byte("of a later program")}
-		m, f := &memory{state: &odd}, &memory{state: &odd}
-		diary, store := place.Singleton("diary", newSecret, place.Saved(m)), place.Singleton("stock", newStock, place.Saved(f))
-		s := startAlone(t, diary, store)
+	odd := place.State{Version: 9, Data: []byte("of a later program")}
+	m, f := &memory{state: &odd}, &memory{state: &odd}
+	diary, store := place.Singleton("diary", newSecret, place.Saved(m)), place.Singleton("stock", newStock, place.Saved(f))
+	withSingle(t, func(s *single) {
 		if _, err := banyan.Call(s.ctx, diary, write{"x"}); !errors.Is(err, banyan.ErrNotDelivered) {
 			t.Errorf("its own form: %v", err)
 		}
@@ -236,15 +213,14 @@ func TestUnreadableStays(t *testing.T) {
 				t.Errorf("%d saves; now it is %q", n, now.Data)
 			}
 		}
-	})
+	}, diary, store)
 }
 
 // TestKilledWhileSaving: what a killed process was still saving does not replace what its successor has answered.
 func TestKilledWhileSaving(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := &memory{}
-		store := place.Singleton("stock", newStock, place.Saved(m))
-		s := startAlone(t, store)
+	m := &memory{}
+	store := place.Singleton("stock", newStock, place.Saved(m))
+	withSingle(t, func(s *single) {
 		ask(t, s, store, add{"nuts", 1})
 		saving := make(chan struct{})
 		first := true
@@ -276,7 +252,7 @@ func TestKilledWhileSaving(t *testing.T) {
 		if n := ask(t, s, store, add{What: "nuts"}); n != answered {
 			t.Errorf("%d were answered, %d are there", answered, n)
 		}
-	})
+	}, store)
 }
 
 // TestBadStore: a store that panics, fails or hangs ends the process whose state it has not saved, and nothing else.
@@ -292,10 +268,9 @@ func TestBadStore(t *testing.T) {
 		{"hangs for long", func(context.Context) error { pass(20 * time.Second); return errors.New("too late") }},
 	} {
 		t.Run(c.what, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				m := &memory{}
-				store := place.Singleton("stock", newStock, place.Saved(m))
-				s := startAlone(t, store)
+			m := &memory{}
+			store := place.Singleton("stock", newStock, place.Saved(m))
+			withSingle(t, func(s *single) {
 				ask(t, s, store, add{"nuts", 1})
 				m.failWith(c.do)
 				if n, err := banyan.Call(s.ctx, store, add{"nuts", 1}, banyan.Timeout(time.Minute)); !errors.Is(err, banyan.ErrDied) {
@@ -306,24 +281,24 @@ func TestBadStore(t *testing.T) {
 				if n := ask(t, s, store, add{"nuts", 1}); n != 2 {
 					t.Errorf("afterwards there are %d", n)
 				}
-			})
+			}, store)
 		})
 	}
 }
 
 // TestStuckConstructor: a constructor that waits for ever holds up neither a drain nor Close.
 func TestStuckConstructor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	withSingle(t, func(s *single) {
 		begun := make(chan struct{}, 100)
 		stuck := place.Singleton("stuck", func(ctx context.Context, _ *banyan.Self) (*stock, error) {
 			begun <- struct{}{}
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
-		s := startAlone(t, stuck)
+		s.redeclareOn(three[0], stuck)
 		<-begun
 		began := time.Now()
-		s.p.Close()
+		s.Service(0).Placer.Close()
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("Close took %v", took)
 		}
@@ -333,38 +308,36 @@ func TestStuckConstructor(t *testing.T) {
 // TestFailingConstructor: the others get their turn, however long each try takes; it is not asked in a hurry.
 func TestFailingConstructor(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		on := map[banyan.Atom]int{}
-		picky := place.Singleton("picky", func(_ context.Context, self *banyan.Self) (*till, error) {
-			node := self.Node().Name()
-			mu.Lock()
-			on[node]++
-			mu.Unlock()
-			if node != "n3@sim" {
-				pass(2 * time.Second)
-				return nil, errors.New("not here")
-			}
-			return &till{where: node}, nil
-		}, place.Prefer("n1@sim", "n2@sim"))
-		s := open(t, picky)
+	var mu sync.Mutex
+	on := map[banyan.Atom]int{}
+	picky := place.Singleton("picky", func(_ context.Context, self *banyan.Self) (*till, error) {
+		node := self.Node().Name()
+		mu.Lock()
+		on[node]++
+		mu.Unlock()
+		if node != "n2@sim" {
+			pass(2 * time.Second)
+			return nil, errors.New("not here")
+		}
+		return &till{where: node}, nil
+	}, place.Prefer("n0@sim", "n1@sim"))
+	withShop(t, 3, func(s *shop) {
 		pass(30 * time.Second)
-		if r, err := s.pay("n1@sim", picky, 1); err != nil || r.Where != "n3@sim" {
+		if r, err := s.pay("n0@sim", picky, 1); err != nil || r.Where != "n2@sim" {
 			t.Errorf("%+v, %v; tries %v", r, err, on)
 		}
-	})
+	}, picky)
 }
 
 // TestCallItself: a singleton that calls itself hears at once that it must not.
 func TestCallItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := startAlone(t, narcissus)
+	withSingle(t, func(s *single) {
 		began := time.Now()
 		_, err := banyan.Call(s.ctx, narcissus, look{})
 		if took := time.Since(began); !errors.Is(err, banyan.ErrCallingSelf) || took > 2*time.Second {
 			t.Errorf("%v after %v", err, took)
 		}
-	})
+	}, narcissus)
 }
 
 type mirror struct{}
@@ -384,10 +357,9 @@ func init() {
 // TestNobodyThere: without a deadline a message whose process cannot be reached is given up after five seconds, calls
 // and casts alike. The cast goes to one that no node may run: any start would take it into its mailbox.
 func TestNobodyThere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		never := place.Singleton("never", func(context.Context, *banyan.Self) (*till, error) { return nil, errors.New("not today") })
-		nowhere := place.Singleton("nowhere", newTill, place.Role("of no node"))
-		s := startAlone(t, never, nowhere)
+	never := place.Singleton("never", func(context.Context, *banyan.Self) (*till, error) { return nil, errors.New("not today") })
+	nowhere := place.Singleton("nowhere", newTill, place.Role("of no node"))
+	withSingle(t, func(s *single) {
 		began := time.Now()
 		_, err := banyan.Call(s.ctx, never, pay{1, 1}) // while its starts fail
 		if took := time.Since(began); !errors.Is(err, banyan.ErrNotDelivered) || took > 6*time.Second {
@@ -403,19 +375,19 @@ func TestNobodyThere(t *testing.T) {
 		if took := time.Since(began); !errors.Is(err, banyan.ErrNotDelivered) || took > 6*time.Second {
 			t.Errorf("a cast: %v after %v", err, took)
 		}
-	})
+	}, never, nowhere)
 }
 
 // TestMessagesDuringAStart: a cast does not wait for the constructor, which may itself wait for the sender. If the
 // start fails, the cast is counted as lost, and a call goes to the next start.
 func TestMessagesDuringAStart(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	withSingle(t, func(s *single) {
 		began, outcome := make(chan struct{}), make(chan error)
 		slow := place.Singleton("slow", func(context.Context, *banyan.Self) (*inbox, error) {
 			began <- struct{}{}
 			return &inbox{}, <-outcome
 		})
-		s := startAlone(t, slow)
+		s.redeclareOn(three[0], slow)
 		cast := func(m letter) {
 			t.Helper()
 			if err := banyan.Cast(s.ctx, slow, m); err != nil {
@@ -435,7 +407,7 @@ func TestMessagesDuringAStart(t *testing.T) {
 		if got := ask(t, s, slow, letters{}); !slices.Equal(got, []string{"to the next start"}) {
 			t.Errorf("it has handled %q", got)
 		}
-		if lost := s.node.Stats().DeadLetters; lost == 0 {
+		if lost := s.Service(0).Node.Stats().DeadLetters; lost == 0 {
 			t.Error("the lost cast is not counted")
 		}
 	})
@@ -457,23 +429,22 @@ func (letters) Call(b *inbox, _ *banyan.Self) ([]string, error) { return b.texts
 // TestCutFromHolder: a node that cannot reach the holder, while others can, does not try for ever.
 func TestCutFromHolder(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		s := open(t, drawer)
-		r, err := s.pay("n1@sim", drawer, 1)
+	withShop(t, 3, func(s *shop) {
+		r, err := s.pay("n0@sim", drawer, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
-		from := "n1@sim"
-		if r.Where == "n1@sim" {
-			from = "n2@sim"
+		from := "n0@sim"
+		if r.Where == "n0@sim" {
+			from = "n1@sim"
 		}
-		s.sim.Partition(from, string(r.Where))
+		s.Sim.Partition(from, string(r.Where))
 		pass(10 * time.Second)
 		began := time.Now()
-		err = banyan.Cast(s.sim.Node(from).Context(t.Context()), drawer, crash{})
+		err = banyan.Cast(s.ctx(from), drawer, crash{})
 		if took := time.Since(began); took > 20*time.Second {
 			t.Errorf("a cast: %v after %v", err, took)
 		}
-		s.sim.HealAll()
-	})
+		s.Sim.HealAll()
+	}, drawer)
 }

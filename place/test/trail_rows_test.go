@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -289,8 +288,8 @@ func TestHintsOfReleasedTrailsAreSwept(t *testing.T) {
 	archives := place.Entities("archive", zeroState[tally], place.Transactional(), place.Shards(1), place.KeepReceipts(80*365*24*time.Hour))
 	sample, err := os.ReadFile("../testdata/format-5-trails.backup")
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		ctx := restored(t, three, sample, tallies, archives).ctx(three[0])
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
 		remote := place.At(banyan.NodeOf(ctx).Name())
 		if rows := storedRowsWhere(t, ctx, shardrows.Row.IsTrail); len(rows) < 22 {
 			t.Fatalf("the sample has %d rows of trails", len(rows))
@@ -304,5 +303,5 @@ func TestHintsOfReleasedTrailsAreSwept(t *testing.T) {
 			must(t, errors.Join(err, remote.DiscardDeadLetter(ctx, letter.ID)))
 		}
 		expectTrailRows(t, ctx, "after the discard", 0)
-	})
+	}, restoring(sample), tallies, archives)
 }

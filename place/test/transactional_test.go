@@ -10,13 +10,10 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -37,7 +34,7 @@ func holdSaves(store *cabinet) (release func(), saves *atomic.Int64) {
 
 // observer returns a plain process, and a cast to it that increments the counter.
 func observer(s *shop) (banyan.Ref[*purse], scripted, *atomic.Int64) {
-	ref, err := banyan.SpawnState(s.sim.Node(s.names[0]), &purse{})
+	ref, err := banyan.SpawnState(s.Sim.Node(s.names[0]), &purse{})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -57,9 +54,8 @@ func castTo(self *banyan.Self, to banyan.Ref[*purse], m scripted) error {
 func TestErrorRollsBackTurn(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
-		synctest.Test(t, func(t *testing.T) {
-			p := declare(place.Transactional())
-			s := open(t, p.Placed)
+		p := declare(place.Transactional())
+		withShop(t, 3, func(s *shop) {
 			watcher, notify, notified := observer(s)
 			failing := do(func(p *purse, self *banyan.Self) error {
 				p.Cents, p.Tags["new"], p.Log = -1, 1, append(p.Log, "lost")
@@ -89,7 +85,7 @@ func TestErrorRollsBackTurn(t *testing.T) {
 					t.Errorf("after the rollback: %+v and %d casts, want %+v and none", got, notified.Load(), want)
 				}
 			}
-		})
+		}, p.Placed)
 	})
 }
 
@@ -134,29 +130,27 @@ func sealedPurses(snapshots *atomic.Int64, opts ...place.Option) *place.Kind[*se
 
 func TestRollbackOfSnapshotter(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		kind := sealedPurses(new(atomic.Int64), place.Transactional())
-		s := open(t, kind)
+	kind := sealedPurses(new(atomic.Int64), place.Transactional())
+	withShop(t, 3, func(s *shop) {
 		for _, step := range []struct {
 			m    appendSealed
 			want string
 		}{{appendSealed{"x", true}, ""}, {appendSealed{"a", false}, "a"}, {appendSealed{"y", true}, ""}, {appendSealed{"b", false}, "ab"}} {
-			got, err := banyan.Call(s.ctx("n1@sim"), kind.Of("ann"), step.m)
+			got, err := banyan.Call(s.ctx("n0@sim"), kind.Of("ann"), step.m)
 			if got != step.want || step.m.Fail != errors.Is(err, errDeclined) {
 				t.Errorf("%+v returned %q, %v; want %q", step.m, got, err, step.want)
 			}
 		}
-	})
+	}, kind)
 }
 
 func TestReadOnlyDoesNotEncode(t *testing.T) {
 	needs.Time(t)
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
-		synctest.Test(t, func(t *testing.T) {
-			var snapshots atomic.Int64
-			kind := sealedPurses(&snapshots, mode)
-			s := open(t, kind)
-			if _, err := banyan.Call(s.ctx("n1@sim"), kind.Of("ann"), appendSealed{Text: "a"}); err != nil {
+		var snapshots atomic.Int64
+		kind := sealedPurses(&snapshots, mode)
+		withShop(t, 3, func(s *shop) {
+			if _, err := banyan.Call(s.ctx("n0@sim"), kind.Of("ann"), appendSealed{Text: "a"}); err != nil {
 				t.Fatal(err)
 			}
 			snapshots.Store(0)
@@ -168,20 +162,15 @@ func TestReadOnlyDoesNotEncode(t *testing.T) {
 			if n := snapshots.Load(); n != 0 {
 				t.Errorf("three reads encoded the state %d times", n)
 			}
-		})
+		}, kind, strict(nil)) // the check for reads that write would encode the state
 	}
 }
 
 func TestStrictNodeReportsWritingRead(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		s := open(t)
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		var reports atomic.Int64
-		for _, name := range three {
-			nodelocal.Set[turn.Strict](s.sim.Node(name), func(error) { reports.Add(1) })
-		}
-		s.redeclare(purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	var reports atomic.Int64
+	withShop(t, 3, func(s *shop) {
 		writes := addCents(1)
 		writes.Reads = true
 		s.must(purses.Of("ann"), peek)
@@ -189,39 +178,16 @@ func TestStrictNodeReportsWritingRead(t *testing.T) {
 		if n := reports.Load(); n != 1 {
 			t.Errorf("%d reports, want 1", n)
 		}
-	})
-}
-
-// redeclare restarts package place on all nodes with other declarations.
-func (s *shop) redeclare(placed ...place.Placed) {
-	s.t.Helper()
-	for _, name := range s.names {
-		s.placers[name].Close()
-	}
-	for _, name := range s.names {
-		s.redeclareOn(name, placed...)
-	}
-	pass(5 * time.Second)
-}
-
-func (s *shop) redeclareOn(name string, placed ...place.Placed) {
-	s.t.Helper()
-	s.placers[name].Close()
-	p, err := place.Start(s.t.Context(), s.members[name], s.dbs[name], placed...)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	s.placers[name] = p
+	}, countFailures(&reports), purses)
 }
 
 // While a commit is pending, turns run but nothing leaves: no reply, read, error or cast. Two commits cover them all.
 func TestOutputWaitsForCommit(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
-		synctest.Test(t, func(t *testing.T) {
-			store := newCabinet()
-			p := declare(place.Transactional(store))
-			s := open(t, p.Placed)
+		store := newCabinet()
+		p := declare(place.Transactional(store))
+		withShop(t, 3, func(s *shop) {
 			watcher, notify, notified := observer(s)
 			s.must(p.dest, peek)
 			release, saves := holdSaves(store)
@@ -256,7 +222,7 @@ func TestOutputWaitsForCommit(t *testing.T) {
 			if saves.Load() != 2 || notified.Load() != 10 {
 				t.Errorf("%d saves and %d casts, want 2 and 10", saves.Load(), notified.Load())
 			}
-		})
+		}, p.Placed)
 	})
 }
 
@@ -264,10 +230,9 @@ func TestDeferredReplyWaitsForCommit(t *testing.T) {
 	needs.Time(t)
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, fromGoroutine := range []bool{false, true} {
-			synctest.Test(t, func(t *testing.T) {
-				store := newCabinet()
-				purses := place.Entities("purse", newPurse, mode(store), place.Shards(1))
-				s := open(t, purses)
+			store := newCabinet()
+			purses := place.Entities("purse", newPurse, mode(store), place.Shards(1))
+			withShop(t, 3, func(s *shop) {
 				var later banyan.Later[purseView]
 				deferred := s.begin(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 					later = banyan.Defer[purseView](self)
@@ -292,18 +257,17 @@ func TestDeferredReplyWaitsForCommit(t *testing.T) {
 				if d, a := <-deferred, <-answering; d.Cents != 7 || d.err != nil || a.err != nil {
 					t.Errorf("deferred reply %+v, answering call %v", d, a.err)
 				}
-			})
+			}, purses)
 		}
 	}
 }
 
 func TestCallFromHandlerKeepsOrder(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		payers := place.Entities("payer", newPurse, place.Transactional(store), place.Shards(1))
-		payees := place.Entities("payee", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, payers, payees)
+	store := newCabinet()
+	payers := place.Entities("payer", newPurse, place.Transactional(store), place.Shards(1))
+	payees := place.Entities("payee", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		release, _ := holdSaves(store)
 		first := s.begin(payers.Of("ann"), do(func(p *purse, self *banyan.Self) error {
 			p.Cents++
@@ -327,16 +291,15 @@ func TestCallFromHandlerKeepsOrder(t *testing.T) {
 		if got, want := s.must(payees.Of("bob"), peek).Log, []string{"cast 1", "cast 2", "call"}; !slices.Equal(got, want) {
 			t.Errorf("received %q, want %q", got, want)
 		}
-	})
+	}, payers, payees)
 }
 
 func TestFailedCommitRestartsFromStoredState(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
-		synctest.Test(t, func(t *testing.T) {
-			store := newCabinet()
-			p := declare(place.Transactional(store))
-			s := open(t, p.Placed)
+		store := newCabinet()
+		p := declare(place.Transactional(store))
+		withShop(t, 3, func(s *shop) {
 			watcher, notify, notified := observer(s)
 			s.must(p.dest, addCents(1))
 			store.onSave(func(string, place.State) error {
@@ -355,20 +318,19 @@ func TestFailedCommitRestartsFromStoredState(t *testing.T) {
 			if r := <-read; r.err != nil || r.Cents != 1 || notified.Load() != 0 {
 				t.Errorf("the resent read returned %+v, and %d casts left; want 1 cent and none", r, notified.Load())
 			}
-		})
+		}, p.Placed)
 	})
 }
 
 // A node that is cut off while it holds a reply must not send it after its lease has expired.
 func TestNoAnswerWithoutThePlace(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := open(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		holder := string(s.must(purses.Of("ann"), addCents(1)).Node)
 		read := do(func(_ *purse, self *banyan.Self) error {
 			token := place.Token(self)
-			for s.sim.Isolate(holder); token.Valid(); {
+			for s.Sim.Isolate(holder); token.Valid(); {
 				pass(time.Millisecond)
 			}
 			return nil
@@ -377,15 +339,14 @@ func TestNoAnswerWithoutThePlace(t *testing.T) {
 		if v, err := banyan.Call(s.ctx(holder), purses.Of("ann"), read, banyan.Timeout(time.Minute)); err == nil {
 			t.Errorf("a holder without a valid token answered %+v", v)
 		}
-	})
+	}, purses)
 }
 
 func TestHeldOutputIsBounded(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		store := newCabinet()
-		purses := place.Entities("purse", newPurse, place.Transactional(store), place.Shards(1))
-		s := open(t, purses)
+	store := newCabinet()
+	purses := place.Entities("purse", newPurse, place.Transactional(store), place.Shards(1))
+	withShop(t, 3, func(s *shop) {
 		watcher, notify, notified := observer(s)
 		release, _ := holdSaves(store)
 		var handled atomic.Int64
@@ -396,7 +357,7 @@ func TestHeldOutputIsBounded(t *testing.T) {
 		})
 		const sent = 1500
 		for range sent {
-			if err := banyan.Cast(s.ctx("n1@sim"), purses.Of("ann"), m); err != nil {
+			if err := banyan.Cast(s.ctx("n0@sim"), purses.Of("ann"), m); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -409,5 +370,5 @@ func TestHeldOutputIsBounded(t *testing.T) {
 		if notified.Load() != sent {
 			t.Errorf("%d casts arrived, want %d", notified.Load(), sent)
 		}
-	})
+	}, purses)
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -21,45 +20,43 @@ import (
 // that hang can be moved and stopped.
 func TestHangingConstructors(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		const hanging, fine = 200, 100
-		tree := place.Tree("tree", supervisor.OneForOne,
-			place.Child(supervisor.Worker("hangs", func(ctx context.Context, _ *banyan.Self) (*till, error) {
-				<-ctx.Done()
-				return nil, ctx.Err()
-			}), place.Count(hanging)),
-			place.Child(supervisor.Worker("till", newTill), place.Count(fine)))
-		s := open(t, tree)
+	const hanging, fine = 200, 100
+	tree := place.Tree("tree", supervisor.OneForOne,
+		place.Child(supervisor.Worker("hangs", func(ctx context.Context, _ *banyan.Self) (*till, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}), place.Count(hanging)),
+		place.Child(supervisor.Worker("till", newTill), place.Count(fine)))
+	withShop(t, 3, func(s *shop) {
 		pass(3 * time.Second)
 		for i := range fine {
-			if _, err := banyan.Call(s.sim.Node("n1@sim").Context(t.Context()), place.To[*till](tree, "till", i), pay{1, 1}, banyan.Timeout(time.Second)); err != nil {
+			if _, err := banyan.Call(s.ctx("n0@sim"), place.To[*till](tree, "till", i), pay{1, 1}, banyan.Timeout(time.Second)); err != nil {
 				t.Fatalf("till %d: %v", i, err)
 			}
 		}
-		if err := tree.Stop(s.sim.Node("n1@sim").Context(t.Context()), "hangs"); err != nil {
+		if err := tree.Stop(s.ctx("n0@sim"), "hangs"); err != nil {
 			t.Error(err)
 		}
-	})
+	}, tree)
 }
 
 // TestAgentEndsWhileChildrenWait: a node whose agent ends while many of its children wait for their turn to start
 // starts others by the next one.
 func TestAgentEndsWhileChildrenWait(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		const many = 240
-		var begun atomic.Int64 // on n2
-		tree := place.Tree("tree", supervisor.OneForOne, supervisor.Intensity(10*many, time.Minute),
-			place.Child(supervisor.Worker("till", func(ctx context.Context, self *banyan.Self) (*till, error) {
-				if self.Node().Name() == "n2@sim" {
-					begun.Add(1)
-				}
-				take(self, 150*time.Millisecond)
-				return newTill(ctx, self)
-			}), place.Count(many)))
-		s := open(t, tree)
-		n := s.sim.Node("n2@sim")
-		ctx := s.sim.Node("n1@sim").Context(t.Context())
+	const many = 240
+	var begun atomic.Int64 // on n1
+	tree := place.Tree("tree", supervisor.OneForOne, supervisor.Intensity(10*many, time.Minute),
+		place.Child(supervisor.Worker("till", func(ctx context.Context, self *banyan.Self) (*till, error) {
+			if self.Node().Name() == "n1@sim" {
+				begun.Add(1)
+			}
+			take(self, 150*time.Millisecond)
+			return newTill(ctx, self)
+		}), place.Count(many)))
+	withShop(t, 3, func(s *shop) {
+		n := s.Sim.Node("n1@sim")
+		ctx := s.ctx("n0@sim")
 		begun.Store(0)
 		var work sync.WaitGroup
 		defer work.Wait()
@@ -70,21 +67,21 @@ func TestAgentEndsWhileChildrenWait(t *testing.T) {
 		})
 		for end := time.Now().Add(10 * time.Second); begun.Load() < 20; pass(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatalf("%d children start on n2", begun.Load())
+				t.Fatalf("%d children start on n1", begun.Load())
 			}
 		}
 		pass(20 * time.Millisecond)
 		pid, _ := n.Whereis("banyan_place_agent")
-		if err := banyan.SendExit(n.Context(t.Context()), pid, banyan.ErrKill); err != nil {
+		if err := banyan.SendExit(s.On(1), pid, banyan.ErrKill); err != nil {
 			t.Fatal(err)
 		}
 		pass(10 * time.Second)
 		some, cancel := context.WithTimeout(ctx, 10*time.Second)
 		defer cancel()
 		for i := range 3 {
-			if err := tree.Move(some, fmt.Sprint("till/", i), "n2@sim"); err != nil {
+			if err := tree.Move(some, fmt.Sprint("till/", i), "n1@sim"); err != nil {
 				t.Errorf("till %d: %v", i, err)
 			}
 		}
-	})
+	}, tree)
 }

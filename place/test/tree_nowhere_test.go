@@ -6,7 +6,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -16,12 +15,11 @@ import (
 
 // TestNoNodeForChild: a child that no node may have holds up nobody, and Explain says why it does not run.
 func TestNoNodeForChild(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("render", newTill), place.Role("gpu")),
-			supervisor.Worker("till", newTill))
-		s := open(t, tree)
-		s.where("n2@sim", tree, "till")
-		ctx := s.sim.Node("n2@sim").Context(t.Context())
+	tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("render", newTill), place.Role("gpu")),
+		supervisor.Worker("till", newTill))
+	withShop(t, 3, func(s *shop) {
+		s.where("n1@sim", tree, "till")
+		ctx := s.ctx("n1@sim")
 		why, err := tree.Explain(ctx, "render")
 		if err != nil || why.Node != "" || len(why.Nodes) != 3 || !strings.Contains(why.Nodes[0].Why, "gpu") {
 			t.Errorf("explained: %+v, %v", why, err)
@@ -30,5 +28,5 @@ func TestNoNodeForChild(t *testing.T) {
 		if !errors.Is(err, place.ErrNowhere) || !errors.Is(err, banyan.ErrNotDelivered) {
 			t.Errorf("it is called: %v", err)
 		}
-	})
+	}, tree)
 }

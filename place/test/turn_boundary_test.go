@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -14,9 +13,8 @@ import (
 )
 
 func TestErrorRollsBackReminders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-		s := openOne(t, purses)
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	withShop(t, 1, func(s *shop) {
 		remind := func(self *banyan.Self, name, line string) error {
 			return place.Remind(self, name, time.Now().Add(time.Second), logLine(line))
 		}
@@ -41,7 +39,7 @@ func TestErrorRollsBackReminders(t *testing.T) {
 				t.Errorf("%s: fired %q, want only the committed reminder", key, got)
 			}
 		}
-	})
+	}, purses)
 }
 
 // TestReplyFromGoroutineWaitsForOpenTurn has a turn pass its result to a goroutine, which answers an earlier call.
@@ -50,10 +48,9 @@ func TestReplyFromGoroutineWaitsForOpenTurn(t *testing.T) {
 		"Transactional": func(store *cabinet) place.Option { return place.Transactional(store) },
 		"Saved":         func(store *cabinet) place.Option { return place.Saved(store) },
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			store := newCabinet()
-			purses := place.Entities("purse", newPurse, mode(store), place.Shards(1))
-			s := openOne(t, purses)
+		store := newCabinet()
+		purses := place.Entities("purse", newPurse, mode(store), place.Shards(1))
+		withShop(t, 1, func(s *shop) {
 			ann := purses.Of("ann")
 			s.must(ann, addCents(1))
 			cents := make(chan int, 1)
@@ -78,6 +75,6 @@ func TestReplyFromGoroutineWaitsForOpenTurn(t *testing.T) {
 					t.Errorf("%s: got %d cents, %v, want 5", name, r.Cents, r.err)
 				}
 			}
-		})
+		}, purses)
 	}
 }

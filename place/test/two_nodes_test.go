@@ -5,10 +5,8 @@ package place_test
 import (
 	"bytes"
 	"errors"
-	"log/slog"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -45,46 +43,42 @@ func (l *logText) count(what string) int {
 // alone. When that one is killed, the one that is left starts nothing, and says that it is not ready.
 func TestTwoNodes(t *testing.T) {
 	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		log := &logText{}
-		logger := banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))
-		s := openNodes(t, t.TempDir(), three[:2], []banyan.Option{logger}, drawer)
-		if _, err := s.pay("n1@sim", drawer, 1); err != nil {
+	log := &logText{}
+	withShop(t, 2, func(s *shop) {
+		if _, err := s.pay("n0@sim", drawer, 1); err != nil {
 			t.Fatal(err)
 		}
 		money := 1
-		for _, end := range [][2]string{{"n1@sim", "n2@sim"}, {"n2@sim", "n1@sim"}} {
+		for _, end := range [][2]string{{"n0@sim", "n1@sim"}, {"n1@sim", "n0@sim"}} {
 			gone, left := end[0], end[1]
-			if err := s.members[gone].Drain(t.Context()); err != nil {
+			if err := s.node(gone).Cluster.Drain(s.ctx(gone)); err != nil {
 				t.Errorf("%s drains: %v", gone, err)
 			}
-			s.close(gone)
-			s.sim.Kill(gone)
+			s.Stop(s.number(gone))
 			pass(10 * time.Second) // more than leases last
-			r, err := banyan.Call(s.sim.Node(left).Context(t.Context()), drawer, pay{1, money + 1}, banyan.Timeout(time.Second))
+			r, err := banyan.Call(s.ctx(left), drawer, pay{1, money + 1}, banyan.Timeout(time.Second))
 			money++
 			if err != nil || r.Money != money || r.Where != banyan.Atom(left) {
 				t.Fatalf("without %s: %+v, %v", gone, r, err)
 			}
-			if err := s.placers[left].Ready(); err != nil {
+			if err := s.node(left).Placer.Ready(); err != nil {
 				t.Errorf("without %s: %v", gone, err)
 			}
-			s.sim.Restart(gone)
-			s.start(gone, drawer)
-			pass(10 * time.Second)
+			must(t, s.Restart(s.number(gone)))
+			pass(5 * time.Second)
 		}
 		before := log.count(noLease)
-		s.sim.Kill("n1@sim") // it votes alone
+		s.Sim.Kill("n0@sim") // it votes alone
 		pass(10 * time.Second)
 		if n := log.count(noLease) - before; n != 1 {
 			t.Errorf("the log says %d times that there is no majority", n)
 		}
-		if s.placers["n2@sim"].Ready() == nil {
+		if s.node("n1@sim").Placer.Ready() == nil {
 			t.Error("without the vote it is ready")
 		}
-		_, err := banyan.Call(s.sim.Node("n2@sim").Context(t.Context()), drawer, pay{1, 9}, banyan.Timeout(time.Second))
+		_, err := banyan.Call(s.ctx("n1@sim"), drawer, pay{1, 9}, banyan.Timeout(time.Second))
 		if !errors.Is(err, banyan.ErrNotDelivered) && !errors.Is(err, banyan.ErrDied) {
 			t.Errorf("without the vote: %v", err)
 		}
-	})
+	}, log.option(), drawer)
 }

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -266,19 +265,16 @@ func TestBackupHasUniqueFunctions(t *testing.T) {
 	}
 	sample, err := os.ReadFile("../testdata/format-5-unique.backup")
 	must(t, err)
-	synctest.Test(t, func(t *testing.T) {
-		s := restored(t, three[:1], sample, signups())
-		name := three[0]
-		s.placers[name].Close()
-		_, err := place.Start(t.Context(), s.members[name], s.dbs[name], signups(place.Unique("mail", lowerMail)))
+	withShop(t, 1, func(s *shop) {
+		err := s.Update(0, signups(place.Unique("mail", lowerMail)))
 		if err == nil || !strings.Contains(err.Error(), "give the index a new name") {
 			t.Error(err)
 		}
-	})
-	synctest.Test(t, func(t *testing.T) {
-		ctx := restored(t, three[:1], sample, exact).sim.Node(three[0]).Context(t.Context())
+	}, restoring(sample), signups())
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
 		wantOwner(t, ctx, mail, "Ann@x", "ann")
 		_, err := banyan.Call(ctx, exact.Of("bob"), setSignup{State: signup{Mail: "Ann@x"}})
 		wantError(t, err, place.ErrTaken)
-	})
+	}, restoring(sample), exact)
 }

@@ -6,8 +6,8 @@ import (
 	"context"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
-	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
@@ -36,10 +36,10 @@ func TestUnsavedChangeGetsOneWarning(t *testing.T) {
 	kind := place.Entities("forgetful", func(context.Context, *banyan.Self) (*forgetful, error) {
 		return &forgetful{seen: map[string]bool{}, stats: &struct{ calls int }{}, limit: 3, mailer: new(strings.Builder)}, nil
 	}, place.Transactional(), place.Shards(1))
-	synctest.Test(t, func(t *testing.T) {
-		node, log, failures := openStrict(t, kind)
+	log, failures := &logText{}, new(atomic.Int64)
+	withShop(t, 1, func(s *shop) {
 		for _, key := range []string{"ann", "ann", "bob"} {
-			must(t, turnOf(node.ctx(three[0]), kind.Of(key), func(s *forgetful, _ *banyan.Self) error {
+			must(t, turnOf(s.ctx(three[0]), kind.Of(key), func(s *forgetful, _ *banyan.Self) error {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				s.Saved, s.AlsoSaved, s.cache = s.Saved+s.limit, s.AlsoSaved+1, append(s.cache, 1)
@@ -54,5 +54,5 @@ func TestUnsavedChangeGetsOneWarning(t *testing.T) {
 				t.Errorf("%d warnings for %q, want %d; %d failures", got, field, want, failures.Load())
 			}
 		}
-	})
+	}, log.option(), countFailures(failures), kind)
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -81,9 +80,9 @@ func TestBackupHasWaitingWork(t *testing.T) {
 
 	online.Store(true)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		synctest.Test(t, func(t *testing.T) {
-			ran = events{}
-			ctx := restored(t, three, backup, funds, crediting, expiring, named, flow, transact).ctx(three[0])
+		ran = events{}
+		servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
 			remote := place.At(banyan.NodeOf(ctx).Name())
 			must(t, remote.ResumeJobs(ctx, place.AllWork))
 			pass(3 * time.Minute)
@@ -102,6 +101,6 @@ func TestBackupHasWaitingWork(t *testing.T) {
 			if fmt.Sprint(letters) != "[expire]" {
 				t.Errorf("%s: got the dead letters %v, want that of the expired job", name, letters)
 			}
-		})
+		}, restoring(backup), funds, crediting, expiring, named, flow, transact)
 	}
 }
