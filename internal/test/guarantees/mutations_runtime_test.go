@@ -32,8 +32,8 @@ var runtimeMutations = []mutation{
 		`p.bytes+size > p.limits.Bytes`,
 		`!BUG && p.bytes+size > p.limits.Bytes`)},
 	{21, "failed-save-advances-the-chain", "db.TestIncrementsAddUpToAFullBackup", change("db/backup_chain.go",
-		"save(s.write)\n\tif err == nil {",
-		"save(s.write)\n\tif err == nil || BUG {")},
+		"s.saveWith(save)\n\tif err == nil {",
+		"s.saveWith(save)\n\tif err == nil || BUG {")},
 	{22, "raft-log-is-not-verified", "db.TestRepairWaitsUntilSafe", change("db/repair_check.go",
 		`m.db.log().Verify(ctx)`,
 		`func() error {
