@@ -102,6 +102,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			Hold:     hold,
 			Awaits:   r.Awaits,
 		}, deliveryTime(r))
+		err = timeoutIfLate(err, deadline)
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -119,6 +120,15 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	}
 	r.Retries++
 	return max(afterCrash, c.retryPost(r, p, to, stream, err))
+}
+
+// timeoutIfLate replaces a handler's error by the timeout of its delivery, if that has passed. A handler that fails
+// with its context races with the sender's timer, and must get more time whichever of them comes first.
+func timeoutIfLate(err error, deadline time.Time) error {
+	if _, fromRuntime := err.(*banyan.OpError); err == nil || fromRuntime || time.Now().Before(deadline) {
+		return err
+	}
+	return &banyan.OpError{Op: "call", What: "post", Err: banyan.ErrTimeout}
 }
 
 // holdOf returns postCall.Hold for the next attempt.
