@@ -105,8 +105,9 @@ var workMutations = []mutation{
 		name:      "repeat-keeps-old-expiry",
 		caughtBy:  "place/test.TestRetriesRenewTheirReceipts",
 		changes: change("place/activation_once.go",
-			"l.renew(c, found)",
-			`if !BUG {
+			"replay(r, found.Outcome)\n\t\tl.renew(c, found)",
+			`replay(r, found.Outcome)
+			if !BUG {
 				l.renew(c, found)
 			}`),
 	},
