@@ -38,11 +38,7 @@ func (all backupStores) open(url string) (backup.Store, error) {
 	case scheme == "s3":
 		return nil, errors.New("this build cannot use s3:// URLs: pass s3.Backups() of the module contrib/s3 to service.Main")
 	}
-	option := "service.BackupStore"
-	if scheme == "s3" {
-		option = "s3.Backups() of github.com/banyan-go/banyan/contrib/s3"
-	}
-	return nil, fmt.Errorf("this build cannot use %s:// URLs: give a path, or pass %s to service.Main", scheme, option)
+	return nil, fmt.Errorf("this build cannot use %s:// URLs: give a path, or pass service.BackupStore to service.Main", scheme)
 }
 
 // backupConfig has the settings for taking and restoring backups.
