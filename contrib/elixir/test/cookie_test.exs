@@ -15,6 +15,11 @@ defmodule CookieTest do
     :ok = :logger.add_handler(:cookie_test, __MODULE__, %{config: self()})
     on_exit(fn -> :logger.remove_handler(:cookie_test) end)
 
+    # Since Elixir 1.15, a primary filter drops the reports of supervisors before any handler gets them.
+    %{filters: filters} = :logger.get_primary_config()
+    :ok = :logger.set_primary_config(:filters, [])
+    on_exit(fn -> :logger.set_primary_config(:filters, filters) end)
+
     # A source that finds nothing, so that the client connects nowhere.
     opts = [name: Secretive, nodes: fn -> [] end, cookie: @secret]
     refute shown(Client.child_spec(opts)) =~ @secret
