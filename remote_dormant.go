@@ -76,7 +76,7 @@ func (p *Self) swapExposed(now bool) (was bool) {
 func (c *heldCall) Deliver(to PID) {
 	if !c.over.Swap(true) {
 		n := c.l.n
-		c.s.Body.Timeout = max(n.sched.Time(c.until).Sub(n.sched.Time(n.sched.Exact())), 1)
+		c.s.Body.Timeout = n.timeLeft(c.until)
 		n.deliverCall(c.l, &c.s, n.procs.get(to), nil)
 	}
 }

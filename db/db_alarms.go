@@ -13,10 +13,8 @@ import (
 	"github.com/banyan-go/banyan/internal/diskspeed"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/internal/replicahealth"
 )
-
-// aliveWithin is for how long nothing may have come from a voter that counts as alive.
-const aliveWithin = 3 * time.Second
 
 // raiseAlarms offers the database's alarms to the node's system monitor, if it has one, until stop is called.
 func (m *member) raiseAlarms() (stop func()) {
@@ -63,25 +61,15 @@ func diskReadings(err error, withDamage bool) []alarmhook.Reading {
 
 // summarize counts the voters of each group that this node can rely on.
 func summarize(st Status, own clusterhook.Connections) alarms.Database {
-	alive, atRisk := map[uint64]bool{}, map[uint64]bool{}
+	nodes := map[uint64]replicahealth.Node{}
 	for _, n := range st.Nodes {
-		alive[n.Number] = n.State == "up" && n.Silent < aliveWithin
-		atRisk[n.Number] = own.Relayed[string(n.Name)] != "" || n.Number == st.Node && own.TLSProblem != ""
+		nodes[n.Number] = replicahealth.Node{Name: string(n.Name), State: n.State, Silent: n.Silent, Self: n.Number == st.Node}
 	}
 	d := alarms.Database{Nodes: len(st.Nodes)}
 	for _, g := range st.Groups {
 		x := alarms.Group{Voters: len(g.Voters), Others: len(g.Learners) + g.Missing}
-		if g.Applied != 0 { // otherwise it is installing its first snapshot
-			x.Behind = g.Commit - min(g.Applied, g.Commit)
-		}
-		for _, n := range g.Voters {
-			if alive[n] {
-				x.Alive++
-			}
-			if alive[n] && atRisk[n] {
-				x.AtRisk++
-			}
-		}
+		x.Behind = replicahealth.Behind(g.Applied, g.Commit)
+		x.Alive, x.AtRisk = replicahealth.Voters(g.Voters, nodes, own)
 		d.Groups = append(d.Groups, x)
 	}
 	return d

@@ -157,10 +157,7 @@ func (r *jsonReader) marshaled(p *plan, form *jsonForm, v reflect.Value) (done b
 
 // wire reads the form jsonWire.
 func (r *jsonReader) wire(v reflect.Value) error {
-	data, err := r.wrappedString(jsonWire)
-	if err == nil {
-		data, err = fromBase64(data)
-	}
+	data, err := r.wrappedBase64(jsonWire)
 	if err != nil {
 		return err
 	}
@@ -169,10 +166,7 @@ func (r *jsonReader) wire(v reflect.Value) error {
 
 // stored reads the form jsonCBOR.
 func (r *jsonReader) stored(p *plan, v reflect.Value) error {
-	item, err := r.wrappedString(jsonCBOR)
-	if err == nil {
-		item, err = fromBase64(item)
-	}
+	item, err := r.wrappedBase64(jsonCBOR)
 	if err != nil {
 		return err
 	}

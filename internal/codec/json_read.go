@@ -207,6 +207,15 @@ func (r *jsonReader) bytes(p *plan, v reflect.Value) (err error) {
 	return nil
 }
 
+// wrappedBase64 reads an object whose only member has the given name, and decodes its value.
+func (r *jsonReader) wrappedBase64(name string) (string, error) {
+	text, err := r.wrappedString(name)
+	if err != nil {
+		return "", err
+	}
+	return fromBase64(text)
+}
+
 func fromBase64(s string) (string, error) {
 	data, err := base64.StdEncoding.DecodeString(s)
 	if err != nil {

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -31,21 +30,18 @@ type kindWatch struct {
 	members []uint64  // their instances, in order
 	due     time.Time // of the next check
 
-	checking atomic.Bool
-	clean    atomic.Bool                      // the last check has found nothing, with the current members
-	readings atomic.Pointer[[]sysmon.Reading] // of the last check that succeeded
+	poller poller
+	clean  atomic.Bool // the last check has found nothing, with the current members
 }
 
 func (s *Set) watchKinds() {
 	w := &kindWatch{s: s}
-	w.readings.Store(new([]sysmon.Reading))
 	s.monitor.AddSource(w.read)
 }
 
-// read checks in the background, because the monitor's other sources must not wait for the database.
 func (w *kindWatch) read(now time.Time) []sysmon.Reading {
-	if w.checking.Load() {
-		return *w.readings.Load()
+	if w.poller.running.Load() {
+		return w.poller.last()
 	}
 	if members := w.currentMembers(); !slices.Equal(members, w.members) {
 		w.members = members
@@ -56,12 +52,9 @@ func (w *kindWatch) read(now time.Time) []sysmon.Reading {
 	}
 	if !w.clean.Load() && !now.Before(w.due) {
 		w.due = now.Add(kindsRecheck)
-		w.checking.Store(true)
-		if _, err := banyan.Go(w.s.node, w.check); err != nil {
-			w.checking.Store(false)
-		}
+		w.poller.start(w.s.node, kindsRecheck, w.check)
 	}
-	return *w.readings.Load()
+	return w.poller.last()
 }
 
 func (w *kindWatch) currentMembers() (instances []uint64) {
@@ -74,13 +67,10 @@ func (w *kindWatch) currentMembers() (instances []uint64) {
 	return instances
 }
 
-func (w *kindWatch) check(self *banyan.Self) error {
-	defer w.checking.Store(false)
-	ctx, cancel := context.WithTimeout(self.Context(), kindsRecheck)
-	defer cancel()
+func (w *kindWatch) check(ctx context.Context) ([]sysmon.Reading, error) {
 	kinds, err := placeHooks.UndeclaredKinds(ctx, w.s.placer)
-	if err != nil { // the database and the connections have alarms of their own
-		return nil
+	if err != nil {
+		return nil, err
 	}
 	var list []sysmon.Reading
 	for _, kind := range kinds {
@@ -89,7 +79,6 @@ func (w *kindWatch) check(self *banyan.Self) error {
 			Advice: "If it was renamed, its keys read as absent under the new name: deploy the old name again. The data " +
 				"is intact. To delete it, declare the kind with place.ExpireAfter until it has no keys."})
 	}
-	w.readings.Store(&list)
 	w.clean.Store(len(list) == 0)
-	return nil
+	return list, nil
 }

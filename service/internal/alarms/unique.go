@@ -5,10 +5,8 @@ package alarms
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -33,42 +31,32 @@ type uniqueWatch struct {
 	kind string
 	due  time.Time // of the next poll; used only by the monitor
 
-	polling    atomic.Bool
-	incomplete map[string]time.Time             // since when, by the name of the index; used only while polling
-	readings   atomic.Pointer[[]sysmon.Reading] // of the last poll that succeeded: a failed one clears no alarm
+	poller     poller
+	incomplete map[string]time.Time // since when, by the name of the index; used only while polling
 }
 
 // watchUnique raises the alarms about unique indexes.
 func (s *Set) watchUnique() {
 	for _, kind := range placeHooks.UniqueKinds(s.placer) {
 		w := &uniqueWatch{s: s, kind: kind, incomplete: map[string]time.Time{}}
-		w.readings.Store(new([]sysmon.Reading))
 		s.monitor.AddSource(w.read)
 	}
 }
 
-// read polls in the background, because the monitor's other sources must not wait for the database.
 func (w *uniqueWatch) read(now time.Time) []sysmon.Reading {
-	if !now.Before(w.due) && w.polling.CompareAndSwap(false, true) {
+	if !now.Before(w.due) && !w.poller.running.Load() {
 		w.due = now.Add(uniquePoll)
-		poll := func(self *banyan.Self) error {
-			w.poll(self.Context(), now)
-			return nil
-		}
-		if _, err := banyan.Go(w.s.node, poll); err != nil {
-			w.polling.Store(false)
-		}
+		w.poller.start(w.s.node, uniquePollTimeout, func(ctx context.Context) ([]sysmon.Reading, error) {
+			return w.poll(ctx, now)
+		})
 	}
-	return *w.readings.Load()
+	return w.poller.last()
 }
 
-func (w *uniqueWatch) poll(ctx context.Context, now time.Time) {
-	defer w.polling.Store(false)
-	ctx, cancel := context.WithTimeout(ctx, uniquePollTimeout)
-	defer cancel()
+func (w *uniqueWatch) poll(ctx context.Context, now time.Time) ([]sysmon.Reading, error) {
 	indexes, err := placeHooks.UniqueIndexes(ctx, w.s.placer, w.kind)
-	if err != nil { // the database has alarms of its own
-		return
+	if err != nil {
+		return nil, err
 	}
 	var list []sysmon.Reading
 	for _, x := range indexes {
@@ -84,7 +72,7 @@ func (w *uniqueWatch) poll(ctx context.Context, now time.Time) {
 			list = append(list, incompleteReading(w.kind, x))
 		}
 	}
-	w.readings.Store(&list)
+	return list, nil
 }
 
 func duplicatesReading(kind string, x placehook.UniqueIndex) sysmon.Reading {
