@@ -38,17 +38,10 @@ func TestStormDuringOutage(t *testing.T) {
 func startSlowFleet(t *testing.T, cores float64) *fleet {
 	needs.Nightly(t)
 	needs.Root(t)
-	var quotas []*harness.Quota
-	t.Cleanup(func() { // after the nodes have exited
-		for _, quota := range quotas {
-			harness.Check(t, quota.Remove())
-		}
-	})
 	f := startFleet(t)
 	for _, n := range f.cluster.Nodes {
-		quota, err := harness.NewQuota(n.Process)
+		quota, err := f.cluster.NewQuota(n.Process)
 		harness.Check(t, err)
-		quotas = append(quotas, quota)
 		harness.Check(t, quota.Limit(cores))
 	}
 	t.Cleanup(f.work.Wait)

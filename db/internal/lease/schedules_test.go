@@ -5,7 +5,6 @@ package lease
 import (
 	"flag"
 	"fmt"
-	"os"
 	"runtime"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/db/internal/proof/planted"
+	"github.com/banyan-go/banyan/internal/test/inject"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -90,7 +90,7 @@ var bugs = []struct {
 // TestFlaws plants bugs, and expects that random schedules find each.
 func TestFlaws(t *testing.T) {
 	needs.Time(t)
-	p := planted.Build(t, 1)
+	p := planted.Build(t)
 	for _, b := range bugs {
 		t.Run(b.does, func(t *testing.T) {
 			t.Parallel()
@@ -101,7 +101,7 @@ func TestFlaws(t *testing.T) {
 
 // TestBug looks for the bug that TestFlaws has planted.
 func TestBug(t *testing.T) {
-	if os.Getenv(planted.Env) == "" {
+	if inject.Active() == "" {
 		t.Skip("there is none: see TestFlaws")
 	}
 	for seed := *firstSeed; seed <= 40000; seed++ {

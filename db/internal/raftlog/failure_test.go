@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/banyan-go/banyan/db/internal/disk"
+	"github.com/banyan-go/banyan/internal/test/faultydisk"
 )
 
 // failingDisk fails one change of the WAL or its directory.
@@ -35,18 +36,6 @@ func (d *failingDisk) intercept(op errorfs.Op) error {
 	return nil
 }
 
-// ReuseForWrite lets a recycled WAL fail too, which errorfs returns unwrapped.
-func (d *failingDisk) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	file, err := d.FS.ReuseForWrite(oldName, newName, category)
-	if err != nil {
-		return nil, err
-	}
-	return errorfs.WrapFile(file, errorfs.InjectorFunc(func(op errorfs.Op) error {
-		op.Path = newName
-		return d.intercept(op)
-	})), nil
-}
-
 func openSmall(t *testing.T, fs vfs.FS) *Store {
 	t.Helper()
 	s, err := Open(disk.Options{FS: fs, Dir: "log", MemTableBytes: 256 << 10}, func() uint64 { return 1 })
@@ -60,7 +49,7 @@ func openSmall(t *testing.T, fs vfs.FS) *Store {
 func openOnFailingDisk(t *testing.T) (*Store, *failingDisk) {
 	t.Helper()
 	d := &failingDisk{files: vfs.NewCrashableMem()}
-	d.FS = errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept))
+	d.FS = faultydisk.Wrap(d.files, d.intercept)
 	return openSmall(t, d), d
 }
 
@@ -130,7 +119,7 @@ func TestOpenFailsAtEachStep(t *testing.T) {
 	for step := int64(1); ; step++ {
 		d := &failingDisk{files: vfs.NewMem()}
 		d.left.Store(step)
-		fs := errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept))
+		fs := faultydisk.Wrap(d.files, d.intercept)
 		s, err := Open(disk.Options{FS: fs, Dir: "log"}, func() uint64 { return 1 })
 		if d.left.Swap(0) > 0 && err == nil { // Open has fewer steps
 			if err := s.Close(); err != nil {

@@ -21,13 +21,14 @@ import (
 // maxHistory is the number of processes from which on a group forgets those that were stopped, with their logs.
 const maxHistory = 32
 
-// Group owns processes, ports and a temporary directory.
+// Group owns processes, their quotas, ports and a temporary directory.
 type Group struct {
 	Dir  string // absolute
 	Keep bool   // Close leaves Dir in place
 
 	mu        sync.Mutex
 	processes []*Process
+	quotas    []*Quota
 	portLocks []io.Closer
 }
 
@@ -40,18 +41,22 @@ func NewGroup(name string) (*Group, error) {
 	return &Group{Dir: dir}, err
 }
 
-// Close kills the processes, releases the ports and removes the directory.
-func (g *Group) Close() error {
+// Close kills the processes, releases the ports and removes the quotas and the directory.
+func (g *Group) Close() (err error) {
 	g.KillAll()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, lock := range g.portLocks {
 		lock.Close()
 	}
-	if g.Keep {
-		return nil
+	for _, q := range g.quotas {
+		err = errors.Join(err, q.Remove())
 	}
-	return os.RemoveAll(g.Dir)
+	g.quotas = nil
+	if g.Keep {
+		return err
+	}
+	return errors.Join(err, os.RemoveAll(g.Dir))
 }
 
 // Port reserves a loopback port until Close. It panics if none is free.

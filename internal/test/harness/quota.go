@@ -37,8 +37,17 @@ type Quota struct {
 	unified bool // version 2
 }
 
-// NewQuota is [Cgroups.NewQuota] with the defaults.
-func NewQuota(p *Process) (*Quota, error) { return Cgroups{}.NewQuota(p.PID()) }
+// NewQuota is [Cgroups.NewQuota] with the defaults, for a process of the group. Close removes the quota.
+func (g *Group) NewQuota(p *Process) (*Quota, error) {
+	q, err := Cgroups{}.NewQuota(p.PID())
+	if err != nil {
+		return nil, err
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.quotas = append(g.quotas, q)
+	return q, nil
+}
 
 // NewQuota moves a process into a cgroup of its own, without a limit. Remove it after the process has exited.
 func (c Cgroups) NewQuota(pid int) (*Quota, error) {

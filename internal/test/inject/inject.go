@@ -5,10 +5,11 @@ package inject
 import (
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // Bug replaces the first occurrence of a text in a file, whose path is relative to the module.
@@ -17,9 +18,9 @@ type Bug struct{ File, Correct, Broken string }
 // apply changes a file in files, which it reads first if it is not there, and returns its path.
 func (b Bug) apply(t *testing.T, files map[string]string) string {
 	t.Helper()
-	module, err := exec.Command("go", "env", "GOMOD").Output()
+	root, err := harness.ModuleRoot()
 	check(t, err)
-	path := filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), b.File)
+	path := filepath.Join(root, b.File)
 	if files[path] == "" {
 		source, err := os.ReadFile(path)
 		check(t, err)

@@ -7,6 +7,7 @@ import (
 	"go/parser"
 	"go/token"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -23,6 +24,9 @@ type Switched map[string]Bug
 
 // Switch returns the environment variable that turns a bug on.
 func Switch(name string) string { return switchVariable + "=" + name }
+
+// Active returns the name of the bug that is turned on in this process, or "".
+func Active() string { return os.Getenv(switchVariable) }
 
 // Apply returns the content of all files that the bugs change or add, by path. The test fails if a bug does not fit.
 func (bugs Switched) Apply(t *testing.T) map[string]string {

@@ -40,11 +40,6 @@ func startCluster(t *testing.T, env ...string) *cluster {
 	needs.Nightly(t)
 	needs.Root(t)
 	c := &cluster{t: t, route: "counters", quotas: map[*harness.Node]*harness.Quota{}, admin: map[*harness.Node]int{}}
-	t.Cleanup(func() { // after the processes have exited
-		for _, q := range c.quotas {
-			harness.Check(t, q.Remove())
-		}
-	})
 	var err error
 	command := harness.Self().WithEnv(nodeVariable+"=1", "BANYAN_LOG_FORMAT=text").WithEnv(env...)
 	c.Cluster, err = harness.New(t).NewCluster(command, 3, "the-cookie-of-the-pressure-tests")
@@ -63,7 +58,7 @@ func (c *cluster) start(n *harness.Node) {
 		command.LogFile = filepath.Join(*logDir, n.Name+".log")
 	}
 	harness.Check(c.t, n.Start(command))
-	quota, err := harness.NewQuota(n.Process)
+	quota, err := c.NewQuota(n.Process)
 	harness.Check(c.t, err)
 	c.quotas[n] = quota
 }

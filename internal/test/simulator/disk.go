@@ -13,6 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/banyan-go/banyan/internal/test/faultydisk"
 )
 
 const (
@@ -61,7 +63,7 @@ func (d *disk) mount() vfs.FS {
 	defer d.mu.Unlock()
 	// The exit of a process releases its locks, also those of a store that has failed.
 	d.files = d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: d.random})
-	return mounted{errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept)), d}
+	return mounted{faultydisk.Wrap(d.files, d.intercept), d}
 }
 
 func (d *disk) intercept(op errorfs.Op) error {
@@ -103,15 +105,6 @@ func inLogFlusher() bool {
 type mounted struct {
 	vfs.FS
 	disk *disk
-}
-
-// ReuseForWrite applies delays and faults to a recycled log, which errorfs returns unwrapped.
-func (m mounted) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	file, err := m.FS.ReuseForWrite(oldName, newName, category)
-	if err != nil {
-		return nil, err
-	}
-	return errorfs.WrapFile(file, errorfs.InjectorFunc(m.disk.intercept)), nil
 }
 
 func (m mounted) GetDiskUsage(string) (vfs.DiskUsage, error) {

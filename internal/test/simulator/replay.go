@@ -22,6 +22,8 @@ import (
 
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/simnet"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // Replay runs a scenario on a patched Go runtime, on which a synctest bubble is a function of the scenario's seed and
@@ -237,7 +239,7 @@ type patchedSources map[string]string
 
 func patchedModule(t *testing.T) patchedSources {
 	sources := patchedSources{}
-	if err := sources.edit(filepath.Dir(goEnv("GOMOD")), moduleEdits); err != nil {
+	if err := sources.edit(must(harness.ModuleRoot()), moduleEdits); err != nil {
 		t.Fatalf("update moduleEdits in replay.go: %v", err)
 	}
 	return sources

@@ -134,7 +134,7 @@ const sqlModule = "contrib/postgres"
 // DownloadModules fetches the modules that Run builds from. Call it before firewall.RunIsolated, whose network cannot
 // reach a module proxy.
 func DownloadModules(ctx context.Context) error {
-	root, err := repositoryRoot(ctx)
+	root, err := harness.ModuleRoot()
 	if err != nil {
 		return err
 	}
@@ -146,11 +146,6 @@ func DownloadModules(ctx context.Context) error {
 	return nil
 }
 
-func repositoryRoot(ctx context.Context) (string, error) {
-	goMod, err := harness.Cmd("go", "env", "GOMOD").Run(ctx)
-	return filepath.Dir(goMod), err
-}
-
 func (d *driver) build() error {
 	module, args := ".", d.setup.Build
 	if d.config.Store != "embedded" {
@@ -159,7 +154,7 @@ func (d *driver) build() error {
 	if args == nil {
 		return fmt.Errorf("the workload does not run on the store %q", d.config.Store)
 	}
-	root, err := repositoryRoot(d.ctx)
+	root, err := harness.ModuleRoot()
 	if err != nil {
 		return err
 	}

@@ -5,10 +5,10 @@ package sim
 import (
 	"flag"
 	"fmt"
-	"os"
 	"testing"
 
 	"github.com/banyan-go/banyan/db/internal/proof/planted"
+	"github.com/banyan-go/banyan/internal/test/inject"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -68,7 +68,7 @@ func TestFlaws(t *testing.T) {
 	if raceDetector {
 		t.Skip("it asks whether the checks are sharp, which is the same without the race detector")
 	}
-	p := planted.Build(t, 2)
+	p := planted.Build(t)
 	for test, bugs := range map[string][]bug{"TestHostBug": hostBugs, "TestTradeBug": tradeBugs} {
 		for _, b := range bugs {
 			t.Run(b.name, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestHostBug(t *testing.T) {
 func TestTradeBug(t *testing.T) { hunt(t, tradeBugs, trading) }
 
 func hunt(t *testing.T, bugs []bug, options func(seed uint64) Options) {
-	name := os.Getenv(planted.Env)
+	name := inject.Active()
 	for _, b := range bugs {
 		if b.name != name {
 			continue

@@ -159,16 +159,20 @@ func TestAddNode(t *testing.T) {
 	}
 }
 
-// An interrupt stops all, at once.
 func TestInterrupt(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	checkInterrupt(ctx, t, cancel)
+}
+
+// checkInterrupt starts a long demo, calls interrupt once its nodes run, and checks that it stops and leaves nothing.
+func checkInterrupt(ctx context.Context, t *testing.T, interrupt func()) {
 	out := &output{want: regexp.MustCompile(`node c is pid`), seen: make(chan []string, 1)}
 	o := options(t, out)
 	o.Least = time.Hour
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
 	go func() {
 		<-out.seen
-		cancel()
+		interrupt()
 	}()
 	if err := Run(ctx, o); !errors.Is(err, ErrInterrupted) {
 		t.Errorf("got %v, want ErrInterrupted\n%s", err, out)
