@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -29,14 +30,30 @@ const (
 
 // discover starts all discoveries, and makes this node known by those that can.
 func (c *Cluster) discover() {
+	c.unanswered.Store(int64(len(c.cfg.Discovery)))
 	for _, d := range c.cfg.Discovery {
-		c.run(func() { c.tryOn("discovery failed", d, func() error { return d.Discover(c.ctx, c.found) }) })
+		c.run(func() { c.runDiscovery(d) })
 		if a, ok := d.(Announcer); ok {
 			c.run(func() {
 				c.tryOn("announcing this node's address failed", d, func() error { return a.Announce(c.ctx, c.g.Addr()) })
 			})
 		}
 	}
+}
+
+// runDiscovery runs a discovery until this node stops. Its first result, error or return counts as its answer.
+func (c *Cluster) runDiscovery(d Discovery) {
+	answered := sync.OnceFunc(func() {
+		c.unanswered.Add(-1)
+		poke(c.nudged)
+	})
+	c.tryOn("discovery failed", d, func() error {
+		defer answered()
+		return d.Discover(c.ctx, func(addrs []string) {
+			c.found(addrs)
+			answered()
+		})
+	})
 }
 
 // userTime is how long the end waits for users' code whose context has ended.
@@ -291,6 +308,7 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	var refusals []error
 	var failures []string
 	for !c.company() { // somebody may have found us
+		allAnswered := c.unanswered.Load() == 0 // read first, so that addrs includes every answer that it counts
 		addrs, _, _ := c.missing(time.Now())
 		addrs = slices.DeleteFunc(addrs, func(a string) bool { return tried[a] })
 		for _, a := range addrs {
@@ -310,7 +328,7 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 		if len(addrs) > 0 && bound.Err() == nil {
 			continue
 		}
-		if len(tried) > 0 || c.foundItself() { // what is found later is for the rejoin loop
+		if allAnswered && (len(tried) > 0 || c.foundItself()) { // what is found later is for the rejoin loop
 			break
 		}
 		select {

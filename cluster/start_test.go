@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/cluster/discover"
 )
 
 // board is a Discovery on which nodes leave their addresses, and look every 100 ms.
@@ -72,6 +73,53 @@ func TestStartedTogether(t *testing.T) {
 		w.awaitAll(settled)
 		if d := time.Since(began); d > time.Second {
 			t.Errorf("they were together after %v", d)
+		}
+	})
+}
+
+// lateAnswer is a Discovery that needs a second for its first answer.
+type lateAnswer struct{ cluster.Discovery }
+
+func (l lateAnswer) Discover(ctx context.Context, found func([]string)) error {
+	time.Sleep(time.Second)
+	return l.Discovery.Discover(ctx, found)
+}
+
+// TestStartWaitsForEachDiscovery has a fast discovery that finds no running node, as the directory of a machine does,
+// and a slow one with the seeds. A node that starts alone would run work that belongs elsewhere.
+func TestStartWaitsForEachDiscovery(t *testing.T) {
+	for name, fast := range map[string]*board{
+		"only its own address": {},
+		"a stale address":      {addrs: []string{"gone:1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				node, cfg := w.sim.Start("b@sim"), w.config("b@sim")
+				cfg.Discovery = []cluster.Discovery{fast, lateAnswer{cfg.Discovery[0]}}
+				if _, err := cluster.Start(t.Context(), node, cfg); err != nil {
+					t.Fatal(err)
+				}
+				if nodes := cluster.Nodes(node); len(nodes) != 2 {
+					t.Errorf("Start returned with the nodes %v, want two", nodes)
+				}
+			})
+		})
+	}
+}
+
+// TestFirstNodeDoesNotWait checks that an empty answer and an error both count as answers.
+func TestFirstNodeDoesNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		node, cfg := w.sim.Start("b@sim"), w.config("b@sim")
+		cfg.Discovery = []cluster.Discovery{&board{}, lateAnswer{discover.Static()}, deaf{panics: true}}
+		began := time.Now()
+		if _, err := cluster.Start(t.Context(), node, cfg); err != nil {
+			t.Fatal(err)
+		}
+		if d := time.Since(began); d > 2*time.Second {
+			t.Errorf("Start took %v of virtual time, although all discoveries had answered after a second", d)
 		}
 	})
 }
