@@ -171,10 +171,12 @@ func TestFailoverInMidStream(t *testing.T) {
 	needs.Time(t)
 	for _, fault := range []string{"kill", "deploy"} {
 		t.Run(fault, func(t *testing.T) {
-			run(t, newMock(), func(w *world) {
+			slow := newMock()
+			slow.wordTime *= 2 // the reply must outlast two restarts and the grace period of the third
+			run(t, slow, func(w *world) {
 				followed := make(chan []place.Logged[Event], 1)
 				go func() { followed <- w.follow() }()
-				w.say(ann, strings.Repeat("word ", maxTokens)) // the reply outlasts the grace period of a drain
+				w.say(ann, strings.Repeat("word ", maxTokens))
 				for node := range 3 {
 					w.awaitMidStream()
 					if fault == "kill" {

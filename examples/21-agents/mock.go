@@ -15,13 +15,13 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-const wordTime = 100 * time.Millisecond
-
 var errClosed = errors.New("model: the id of the request is closed")
 
 // mock stands in for a language model and a shop. It keeps its own books in memory, so a real cluster, whose nodes
 // would each have one, needs a real provider.
 type mock struct {
+	wordTime time.Duration
+
 	mu       sync.Mutex
 	faults   []error // of successive requests, in a cycle: nil, errThrottled or io.ErrUnexpectedEOF
 	arrivals []time.Time
@@ -36,7 +36,7 @@ type bill struct {
 }
 
 func newMock(faults ...error) *mock {
-	return &mock{faults: faults, bills: map[string]*bill{}, refunds: map[string]ToolCall{}}
+	return &mock{wordTime: 100 * time.Millisecond, faults: faults, bills: map[string]*bill{}, refunds: map[string]ToolCall{}}
 }
 
 func newModel(context.Context, *service.Service) (Model, error) {
@@ -62,7 +62,7 @@ func (m *mock) Stream(ctx context.Context, r Request) iter.Seq2[Reply, error] {
 			case <-ctx.Done():
 				yield(Reply{}, ctx.Err())
 				return
-			case <-time.After(wordTime):
+			case <-time.After(m.wordTime):
 			}
 			if fault != nil && i == len(words)/2 {
 				yield(Reply{}, fault)
