@@ -58,17 +58,13 @@ func TestForgetLivingSession(t *testing.T) {
 				update(t, d, func(tx *Tx) error { return b.Put(tx, from, perAccount) })
 			}
 			databaseOf(d).left.running.Wait()
-			began := false
-			look := func() { // the living process is about to commit when it is looked for
-				if began {
-					return
-				}
-				began = true
+			// The living process commits before the first group is asked. Seal asks them concurrently.
+			look := sync.OnceFunc(func() {
 				databaseOf(d).world.crash = func(at string) bool { return at == twophase.StepDecided }
 				if err := d.Update(t.Context(), func(tx *Tx) error { return b.move(tx, from, to, 10) }); !errors.Is(err, twophase.ErrCrash) {
 					t.Errorf("the transfer ends with %v", err)
 				}
-			}
+			})
 			other := &twophase.Coordinator{World: looking{&world{database: databaseOf(d)}, look}, Session: txn.Session{1}, Expiry: databaseOf(d).txns().Expiry}
 			old := databaseOf(d).txns().Session
 			mine := func(s txn.Session) bool { return s == old }
