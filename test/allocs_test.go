@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/goid"
 )
 
 // flat is a message of 16 bytes without pointers: it rides inside the envelope.
@@ -32,6 +33,12 @@ func (m drive) Call(d *driver, self *banyan.Self) (int, error) { return m.N, d.r
 func TestAllocations(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
+	}
+	noise := 0.01
+	if goid.StateOf(goid.ID()) == goid.Unknown {
+		// In the portable build a run takes many ticks, and the scheduler allocates in each. One allocation for
+		// each message still fails.
+		noise = 0.5
 	}
 	for name, run := range map[string]func(self *banyan.Self, to banyan.Ref[*tally], n int) error{
 		"cast of 16 bytes": func(self *banyan.Self, to banyan.Ref[*tally], n int) error {
@@ -79,10 +86,10 @@ func TestAllocations(t *testing.T) {
 			}
 			measure() // warm up
 			best := measure()
-			for range 100 {
+			for run := 0; run < 100 && best > noise; run++ {
 				best = min(best, measure())
 			}
-			if best > 0.01 {
+			if best > noise {
 				t.Errorf("%.3f allocations each, want 0", best)
 			}
 		})

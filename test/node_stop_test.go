@@ -117,7 +117,8 @@ func TestStopNamesWhatIsStuck(t *testing.T) {
 				t.Errorf("%q does not name %s", err, s)
 			}
 		}
-		if d := time.Since(start); d < 5*time.Second || d > 6*time.Second {
+		// The timeout, half a second each for handlers and goroutines, and at most one tick of the scheduler.
+		if d := time.Since(start); d < 5*time.Second || d > 6*time.Second+time.Millisecond {
 			t.Errorf("took %v", d)
 		}
 		stuck := n.Stuck()
