@@ -81,7 +81,7 @@ func TestStartedTogether(t *testing.T) {
 type lateAnswer struct{ cluster.Discovery }
 
 func (l lateAnswer) Discover(ctx context.Context, found func([]string)) error {
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) //lint:sleep in virtual time: the delay is what is tested
 	return l.Discovery.Discover(ctx, found)
 }
 
