@@ -37,7 +37,8 @@ func newAuthority(t testing.TB) *authority {
 		t.Fatal(err)
 	}
 	a := &authority{dir: t.TempDir(), key: key, n: 1}
-	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "authority " + a.dir}, NotBefore: time.Unix(0, 0),
+	name := "authority " + rand.Text() // RFC 5280 allows 64 characters, and OTP 28 refuses more
+	tmpl := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Unix(0, 0),
 		NotAfter: time.Now().Add(100_000 * time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
 	der, err := x509.CreateCertificate(rand.Reader, tmpl, tmpl, &key.PublicKey, key)
 	if err != nil {
