@@ -100,6 +100,8 @@ defmodule ClientTest do
     :ok = enqueue("traps", "ask")
     assert_receive {:performing, "traps", %{attempt: 1}, pid}
     monitor = Process.monitor(pid)
+    # This waits for the monitor's signal, which the exit of another process could overtake.
+    assert Process.alive?(pid)
     Process.exit(Banyan.Runner.whereis(Shop), :kill)
     assert_receive {:DOWN, ^monitor, _, _, :killed}
     assert_receive {:performing, "traps", %{attempt: 2}, pid}
