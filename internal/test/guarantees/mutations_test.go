@@ -31,7 +31,7 @@ type mutation struct {
 
 func (m mutation) id() string { return fmt.Sprintf("%d-%s", m.guarantee, m.name) }
 
-// change replaces the first occurrence of correct in a file. The new text must behave as the old one unless the word
+// change replaces the only occurrence of correct in a file. The new text must behave as the old one unless the word
 // BUG in it is true.
 func change(file, correct, broken string) []inject.Bug {
 	return []inject.Bug{{File: file, Correct: correct, Broken: broken}}

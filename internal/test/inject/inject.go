@@ -12,7 +12,8 @@ import (
 	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
-// Bug replaces the first occurrence of a text in a file, whose path is relative to the module.
+// Bug replaces a text in a file, whose path is relative to the module. The text must occur exactly once, so that an
+// edit of the file cannot move the bug unnoticed.
 type Bug struct{ File, Correct, Broken string }
 
 // apply changes a file in files, which it reads first if it is not there, and returns its path.
@@ -26,8 +27,8 @@ func (b Bug) apply(t *testing.T, files map[string]string) string {
 		check(t, err)
 		files[path] = string(source)
 	}
-	if !strings.Contains(files[path], b.Correct) {
-		t.Fatalf("%s does not contain %q", b.File, b.Correct)
+	if n := strings.Count(files[path], b.Correct); n != 1 {
+		t.Fatalf("%s contains %q %d times, want once: choose a text that identifies the place", b.File, b.Correct, n)
 	}
 	files[path] = strings.Replace(files[path], b.Correct, b.Broken, 1)
 	return path

@@ -11,10 +11,10 @@ func bug(file, correct, broken string) inject.Bug {
 
 var bugs = inject.Switched{
 	"AnswerEarly": bug("host/work.go", `(batch, a.sync)`, `(batch, a.sync && !BUG)`),
-	"IgnoreSync/1": bug("host/work.go", `	a.err = a.store.Commit(`, `	if BUG {
-		defer func() { a.err = nil }()
+	"IgnoreSync/1": bug("host/work.go", `	if a.err == nil && a.probe &&`, `	if BUG {
+		a.err = nil
 	}
-	a.err = a.store.Commit(`),
+	if a.err == nil && a.probe &&`),
 	"KeepTail": bug("raftlog/batch.go", `	if last < l.written {`, `	if last < l.written && !BUG {`),
 	"VoteTwice": bug("host/work.go", `			continue
 		}
