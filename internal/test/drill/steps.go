@@ -24,7 +24,7 @@ func (o *operator) correctWrongImage() {
 		kubectl apply -f deploy/kubernetes.yaml`)
 	const remedy = "kubectl delete pod -l app=shop"
 	o.awaitLog("shop-2", remedy)
-	o.run(remedy)
+	o.run(remedy + " --wait=false") // kubectl can mistake a new pod for the deleted one: kubernetes#135562
 	o.awaitReady(3)
 }
 
