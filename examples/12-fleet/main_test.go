@@ -117,6 +117,7 @@ func TestFleet(t *testing.T) {
 
 	where = f.ask("a", "GET", "/where/door")["node"].(string)[:1]
 	other = map[string]string{"a": "b", "b": "c", "c": "a"}[where]
+	f.nodes[where].AllowExit() // it may exit before the calls below have returned
 	f.nodes[where].Signal(syscall.SIGTERM)
 	for range 20 {
 		add(other)
