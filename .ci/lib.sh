@@ -133,6 +133,7 @@ race() {
 # threads start expired timers at the same moment (golang/go#78156). That cannot happen on one CPU.
 detector_crashes() {
   awk '/^SIGSEGV: segmentation violation|^ThreadSanitizer: CHECK failed/ { crashed = 1 }
+    /^fatal error: traceback did not unwind completely/ { crashed = 1 } # a fault in C code, on the system stack
     /^WARNING: DATA RACE|^ *--- FAIL|^panic: / { failed = 1 }
     $1 == "FAIL" && NF > 1 && crashed && !failed { print $2 }
     ($1 == "FAIL" && NF > 1) || $1 == "ok" { crashed = failed = 0 }'
