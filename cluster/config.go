@@ -77,7 +77,7 @@ type Config struct {
 	// Capacity is how many children of trees package place may put on the node. Default 0: no limit.
 	Capacity int
 	// JoinTime bounds how long Start looks for other nodes before it starts alone. It returns sooner if every Discovery
-	// has answered, and all addresses that they have found were tried. Default 5 s.
+	// has called found or returned, at least one has found an address, and all addresses were tried. Default 5 s.
 	JoinTime time.Duration
 	// Keep is how long a node that is over or unreachable is remembered; an unreachable one is looked for as long. Default 24 h.
 	Keep time.Duration
