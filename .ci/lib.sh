@@ -129,7 +129,7 @@ race() {
 }
 
 # detector_crashes reads the output of go test and prints the packages that failed only because the race detector
-# itself crashed. In Go 1.26 all timers of a synctest bubble share one detector context, which is corrupted when two
+# itself crashed. All timers of a synctest bubble share one detector context, which is corrupted when two
 # threads start expired timers at the same moment (golang/go#78156). That cannot happen on one CPU.
 detector_crashes() {
   awk '/^SIGSEGV: segmentation violation|^ThreadSanitizer: CHECK failed/ { crashed = 1 }

@@ -103,9 +103,9 @@ func testRepository(t *testing.T) (repo string) {
 		}
 	}
 	run("init", "-q")
-	write("go.mod", "module "+library+"\n\ngo 1.26\n")
+	write("go.mod", "module "+library+"\n\ngo 1.27\n")
 	write("lib.go", "package banyan\n\nfunc Old() string { return \"old\" }\n")
-	write("bench/go.mod", "module "+library+"/bench\n\ngo 1.26\n\nrequire "+library+" v0.0.0\n\nreplace "+library+" => ../\n")
+	write("bench/go.mod", "module "+library+"/bench\n\ngo 1.27\n\nrequire "+library+" v0.0.0\n\nreplace "+library+" => ../\n")
 	write("bench/go.sum", "")
 	write("bench/main.go", "package main\n\nimport \""+library+"\"\n\nfunc main() { print(banyan.Old()) }\n")
 	run("add", ".")

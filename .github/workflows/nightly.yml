@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, platforms, go, arm64, otp, postgres, kubernetes, bugs, simulator, soaks]
+        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, platforms, arm64, otp, postgres, kubernetes, bugs, simulator, soaks]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:

@@ -40,7 +40,7 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 			"  banyan new shop --postgres --source ~/src/banyan",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			p := scaffold.Project{Name: args[0], Go: "1.26", Postgres: postgres, S3: true}
+			p := scaffold.Project{Name: args[0], Go: "1.27", Postgres: postgres, S3: true}
 			build, _ := debug.ReadBuildInfo() // nil if there is none
 			if err := chooseLibrary(&p, source, fetchedVersion(build)); err != nil {
 				return err

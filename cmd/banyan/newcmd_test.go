@@ -77,8 +77,8 @@ func TestNew(t *testing.T) {
 // A clone is known as one, also with the ends of lines that git writes on Windows.
 func TestIsSource(t *testing.T) {
 	for text, want := range map[string]bool{
-		"module github.com/banyan-go/banyan\n\ngo 1.26\n":       true,
-		"module github.com/banyan-go/banyan\r\n\r\ngo 1.26\r\n": true,
+		"module github.com/banyan-go/banyan\n\ngo 1.27\n":       true,
+		"module github.com/banyan-go/banyan\r\n\r\ngo 1.27\r\n": true,
 		"module github.com/banyan-go/banyan/bench\n":            false,
 	} {
 		dir := t.TempDir()

@@ -100,7 +100,7 @@ func downloadDependencies(t *testing.T, checkout workdir) string {
 	checkout.run(t, "go", "-C", "contrib/s3", "mod", "download")
 	for _, postgres := range []bool{false, true} {
 		dir := t.TempDir()
-		p := scaffold.Project{Name: "shop", Source: checkout.dir, Go: "1.26", Postgres: postgres, S3: true}
+		p := scaffold.Project{Name: "shop", Source: checkout.dir, Go: "1.27", Postgres: postgres, S3: true}
 		if _, err := scaffold.Write(dir, p); err != nil {
 			t.Fatal(err)
 		}

@@ -4,10 +4,8 @@ package codec
 
 import (
 	"encoding/json"
-	"go/build"
 	"net/netip"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -39,7 +37,7 @@ var jsonErrors = []struct{ input, want string }{
 	{``, `invalid JSON: unexpected end of input`},
 	{`null`, `found null, expected an object`},
 	{`{} x`, `found the trailing data "x" in line 1, expected the end of the input`},
-	{"{\n\"Small\":1,\n}", trailingCommaError()},
+	{"{\n\"Small\":1,\n}", `invalid JSON in line 2: invalid character ','`},
 	{`{"Pair":[true`, `field Pair: invalid JSON: unexpected end of input`},
 	{`{"small":1}`, `found the unknown field "small", expected one of Orders, Small, N, Ratio,`},
 	{`{"Small":1,"Small":1}`, `field Small: found a duplicate field`},
@@ -84,16 +82,6 @@ var jsonErrors = []struct{ input, want string }{
 	{`{"Any":}`, `field Any: invalid JSON`},
 }
 
-// Since Go 1.27, json.Decoder.Token accepts only 10,000 levels of nesting, and has other errors.
-var sinceGo127 = slices.Contains(build.Default.ReleaseTags, "go1.27")
-
-func trailingCommaError() string {
-	if sinceGo127 {
-		return `invalid JSON in line 2: invalid character ','`
-	}
-	return `invalid JSON in line 3: invalid character '}'`
-}
-
 func TestFromJSONErrors(t *testing.T) {
 	check := func(input, want string) {
 		t.Helper()
@@ -106,11 +94,7 @@ func TestFromJSONErrors(t *testing.T) {
 	for _, c := range jsonErrors {
 		check(c.input, c.want)
 	}
-	tooDeep := "found more than 131072 levels of nesting"
-	if sinceGo127 {
-		tooDeep = "invalid JSON in line 1: exceeded max depth"
-	}
-	check(`{"Any":`+strings.Repeat("[", maxDepth), "[0][0]...: "+tooDeep)
+	check(`{"Any":`+strings.Repeat("[", maxDepth), "[0][0]...: invalid JSON in line 1: exceeded max depth")
 }
 
 func TestToJSONRefusesWhatCannotBeSaved(t *testing.T) {

@@ -26,7 +26,7 @@ const (
 	stackPreempt     = ^uintptr(0) - 1313
 )
 
-// The runtime's field g.waitreason follows the status. Its values are those of Go 1.26 and 1.27.
+// The runtime's field g.waitreason follows the status. Its values are those of Go 1.27.
 const (
 	reasonOffset    = 32
 	reasonSemaphore = 13

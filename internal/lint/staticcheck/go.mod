@@ -1,7 +1,7 @@
 // The linter of new files, apart from what users of Banyan get: .ci/staticcheck runs it.
 module github.com/banyan-go/banyan/internal/lint/staticcheck
 
-go 1.26.0
+go 1.27.0
 
 tool honnef.co/go/tools/cmd/staticcheck
 

@@ -5,7 +5,6 @@ package simulator
 import (
 	"encoding/json"
 	"fmt"
-	gobuild "go/build"
 	"hash/crc32"
 	"io"
 	"net"
@@ -61,20 +60,14 @@ var moduleEdits = []sourceEdit{
 		}`},
 }
 
-// hashEdits make maps hash a pointer by replayIdentity. Go 1.27 has moved the hash functions.
-func hashEdits() []sourceEdit {
-	if !slices.Contains(gobuild.Default.ReleaseTags, "go1.27") {
-		return []sourceEdit{{"hash64.go", "a := r8(p)\n\treturn", "a := replayIdentity(r8(p))\n\treturn"}}
-	}
-	const head = "func memHash64Fallback(k uint64, seed uintptr) uintptr {"
-	return []sourceEdit{
-		{"../internal/runtime/maps/runtime_hash64.go", head,
-			"var ReplayIdentity func(uintptr) uintptr; $0 k = uint64(ReplayIdentity(uintptr(k)))"},
-		{"proc.go", "maps.AlgInit()", "maps.ReplayIdentity = replayIdentity; $0"},
-	}
+// hashEdits make maps hash a pointer by replayIdentity.
+var hashEdits = []sourceEdit{
+	{"../internal/runtime/maps/runtime_hash64.go", "func memHash64Fallback(k uint64, seed uintptr) uintptr {",
+		"var ReplayIdentity func(uintptr) uintptr; $0 k = uint64(ReplayIdentity(uintptr(k)))"},
+	{"proc.go", "maps.AlgInit()", "maps.ReplayIdentity = replayIdentity; $0"},
 }
 
-// runtimeEdits apply to Go 1.26 and 1.27.
+// runtimeEdits apply to Go 1.27.
 var runtimeEdits = []sourceEdit{
 	{"synctest.go", "bubble.now = synctestBaseTime", "$0; replayStart(gp)"},
 	{"proc.go", "func runqput(pp *p, gp *g, next bool) {", "$0 if replayPut(gp, next) { return }"},
@@ -212,7 +205,7 @@ func replayRunner(t *testing.T) Runner {
 	}
 	sources := patchedModule(t)
 	runtimeDir := filepath.Join(root, "src", "runtime")
-	if err := sources.edit(runtimeDir, slices.Concat(runtimeEdits, hashEdits())); err != nil {
+	if err := sources.edit(runtimeDir, slices.Concat(runtimeEdits, hashEdits)); err != nil {
 		giveUp("cannot replay: the patch does not apply to %s: %v", runtime.Version(), err)
 	}
 	sources[filepath.Join(runtimeDir, "proc.go")] += runtimeAddition

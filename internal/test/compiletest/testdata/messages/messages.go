@@ -36,7 +36,7 @@ func correct() {
 	}
 }
 
-// The errors name the message and the server that it is for. Go 1.26 does not print the target's own type.
+// The errors name the message and the server that it is for.
 func wrongTarget() {
 	banyan.Call(ctx, till, Take{1}) // want `type Take\) does not satisfy banyan.Query.*Call\(\*Stock, `
 	banyan.Cast(ctx, till, Fill{1}) // want `Fill.*Cast\(\*Stock, `
