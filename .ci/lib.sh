@@ -158,8 +158,4 @@ contrib() {
   return $status
 }
 
-# released [FLAG...] runs the frozen programs of every release against the current library. "go test ./..." opens their
-# stored data.
-released() { go test -timeout 10m "$@" ./internal/test/released/testdata/programs/...; }
-
 staticcheck() { GOGC=200 go test ./internal/lint -count 1 -timeout 60m -run Staticcheck -staticcheck; }

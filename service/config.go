@@ -97,7 +97,6 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted during a rotation")
 	f.BoolVar(&c.cookieGroup, "cookie-group", false, "allow the cookie and other credential files to be group-readable, as under Kubernetes and systemd")
 	f.StringVar(&c.tls, "tls", "", "encrypt connections between nodes: a `file` like that of Erlang's -ssl_dist_optfile")
-	f.Bool("no-shared-memory", false, "deprecated: has no effect")
 
 	f.StringVar(&c.data, "data", name+"-data", "the `directory` for the node's part of the database")
 	f.BoolVar(&c.noReplicas, "no-replicas", false, "store no rows and do not vote, as a worker for jobs should")

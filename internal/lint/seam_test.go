@@ -8,7 +8,6 @@ import (
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"maps"
 	"os"
 	"os/exec"
 	"path"
@@ -47,33 +46,13 @@ func contribImports(t *testing.T) map[string][]string {
 
 func isFit(dir string) bool { return strings.HasSuffix(dir, "/internal/fit") }
 
-// TestSeam fails if what the contrib modules import from internal/ changes within one revision.
-func TestSeam(t *testing.T) {
-	shared := map[string]string{}
+// TestSeamIsChecked fails if a contrib package imports from internal/ without checking the revision.
+func TestSeamIsChecked(t *testing.T) {
+	isInternal := func(imported string) bool { return strings.HasPrefix(imported, "internal/") }
 	for dir, imports := range contribImports(t) {
-		for _, p := range list(t, "linux") {
-			if !ours(p.ImportPath) || !strings.HasPrefix(p.rel(), "internal/") || !slices.Contains(imports, p.rel()) {
-				continue
-			}
-			shared[p.rel()] = listing(parse(t, p))
-			if !isFit(dir) && !slices.ContainsFunc(imports, isFit) {
-				t.Errorf("%s imports %s, so it must import the package internal/fit of its module", dir, p.rel())
-			}
+		if i := slices.IndexFunc(imports, isInternal); i >= 0 && !isFit(dir) && !slices.ContainsFunc(imports, isFit) {
+			t.Errorf("%s imports %s, so it must import the package internal/fit of its module", dir, imports[i])
 		}
-	}
-	var now string
-	for _, name := range slices.Sorted(maps.Keys(shared)) {
-		now += "# " + name + "\n" + shared[name]
-	}
-	file := filepath.Join(root, "api", "seam", fmt.Sprint(revision.Number, ".txt"))
-	recorded, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) && *update {
-		recorded, err = []byte(now), os.WriteFile(file, []byte(now), 0o666)
-	}
-	if err != nil || string(recorded) != now {
-		t.Errorf("the seam differs from revision %d (%v):\n%s\tFix: raise the number in internal/seam/revision and in "+
-			"contrib/*/internal/fit, and run go test ./internal/lint -run Seam -update.",
-			revision.Number, err, difference(string(recorded), now))
 	}
 }
 

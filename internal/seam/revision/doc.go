@@ -5,10 +5,9 @@
 // Each contrib module that imports an internal package states its revision in its own package internal/fit, which is
 // compiled first. With any other revision the build fails there, with one error that names the remedy.
 //
-// api/seam/NUMBER.txt lists the declarations of the revision, and internal/lint.TestSeam compares them. Raise Number
-// when one of them changes, in its form or in its meaning. Keep the directory of a package that contrib has imported,
-// because the go command reports a missing package before it compiles anything.
+// Raise Number with each release. Keep the directory of a package that contrib has imported, because the go command
+// reports a missing package before it compiles anything.
 package revision
 
 // Number is the current revision.
-const Number = 5
+const Number = 6

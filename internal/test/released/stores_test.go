@@ -22,7 +22,6 @@
 // users have the same programs and the same data.
 //
 //	BANYAN_TESTS=all go test ./internal/test/released/...     # the stores
-//	go test ./internal/test/released/testdata/programs/...    # the programs
 //
 // The tests are of package main, because a table knows the types it was made with by name, and a program's are
 // main.Order and main.Place.

@@ -9,4 +9,4 @@ import "github.com/banyan-go/banyan/internal/seam/revision"
 var _ [revision.Number]struct{} = mismatch("contrib/otel and Banyan need the same version: go get github.com/banyan-go/banyan@VERSION github.com/banyan-go/banyan/contrib/otel@VERSION")
 
 // mismatch puts its argument into the compiler's error. The length of its result is this module's revision.
-func mismatch(string) (_ [5]struct{}) { return }
+func mismatch(string) (_ [6]struct{}) { return }

@@ -27,7 +27,7 @@ type cartItem struct{ user, item string }
 
 func (*Carts) Setup(context.Context, *harness.Cluster) (soak.Setup, error) {
 	return soak.Setup{
-		Build:    []string{"./internal/test/released/testdata/programs/00f144bd/shop"},
+		Build:    []string{"./internal/test/soak/shop"},
 		Kinds:    map[string]int{"cart": 64},
 		Pace:     CartsPace,
 		Seamless: true,
