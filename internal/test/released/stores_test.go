@@ -1,27 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// These tests check that the programs and data of every release work with the current library. testdata contains:
+// These tests check that the data of every release opens with the current library. testdata contains:
 //
-//	programs             the examples of 5d72ca1, with their tests
-//	programs/6fe7244     the examples that 6fe7244 added or changed, and "banyan new shop" without its go.mod
-//	programs/f29c4384    the same for f29c4384; 00-service is the service of the README
-//	programs/00f144bd    the same for 00f144bd
-//	stores.tgz           from 5d72ca1: a single-process database, a three-node database, and two ets files
-//	ledger               the stores of f29c4384, and the program that wrote them and checks them
-//	club                 the same for 00f144bd
-//	forum                the same for cf9841e8
-//	garage               the same for 47d429b8
+//	stores.tgz    a single-process database, a three-node database, and two ets files
+//	NAME/         for each of archive.Services, its stores and the program that wrote them and checks them
 //
-// The copies of 13-observer are in 13-observer_test. Without that suffix, the runtime treats process types below
-// internal/ as its own and hides them from the process list that the example's test reads.
+// The directory main tests a service whose states are Erlang terms in the table banyan_place. contrib/postgres tests
+// the PostgreSQL dumps.
 //
-// The directory main tests the service data and the backup of 6fe7244. contrib/postgres tests the PostgreSQL dumps
-// of f29c4384 and 00f144bd.
+// Never change an archive to make a test pass: users have the same data. Change a program only by the upgrade steps of
+// the changelog.
 //
-// internal/lint compiles the programs, and .ci/run runs their tests. Never change these files to make a test pass:
-// users have the same programs and the same data.
-//
-//	BANYAN_TESTS=all go test ./internal/test/released/...     # the stores
+//	BANYAN_TESTS=all go test ./internal/test/released/...
 //
 // The tests are of package main, because a table knows the types it was made with by name, and a program's are
 // main.Order and main.Place.
@@ -176,7 +166,7 @@ func TestFilesOfTables(t *testing.T) {
 	}
 }
 
-// checkRows reads every row of a database that the released program filled, and writes some.
+// checkRows reads every row of a database from the archive, and writes some.
 func checkRows(t *testing.T, d *db.DB) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)

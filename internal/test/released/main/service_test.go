@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// This file tests stores-6fe7244.tgz, which a three-node service of commit 6fe7244 wrote. The service has:
+// This file tests the stores of a three-node service whose states are Erlang terms in the table banyan_place. It has:
 //
 //   - 500 cart entities. Every tenth has two reminders: "soon", which is overdue, and "far", which is due in 2150.
 //   - 50 counter entities, which implement Snapshot and Restore. Counter i has the value i+1.

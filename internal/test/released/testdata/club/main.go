@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Writes or checks what a service of 00f144bd stores: logs with a consumer's position, unique values, workflows in every
+// Writes or checks what a service stores: logs with a consumer's position, unique values, workflows in every
 // state that can last, and named and limited jobs that are due only after the writer has stopped.
 //
 //	club write DIR      also writes DIR.backups, a full backup with increments
@@ -258,5 +258,5 @@ func main() {
 	}
 	stop()
 	nodes.Wait()
-	fmt.Println("ok: logs, a consumer, unique values, named jobs and workflows of 00f144bd")
+	fmt.Println("ok: logs, a consumer, unique values, named jobs and workflows")
 }

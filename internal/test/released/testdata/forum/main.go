@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Writes or checks what a service of cf9841e8 stores: logs with edits, keys that a consumer holds, stored errors, and
+// Writes or checks what a service stores: logs with edits, keys that a consumer holds, stored errors, and
 // runs that select, have continued, or are parked in doubt.
 //
 //	forum write DIR      also writes DIR.backups, a full backup with increments
@@ -277,5 +277,5 @@ func main() {
 	}
 	stop()
 	nodes.Wait()
-	fmt.Println("ok: edited logs, held keys, stored errors, and selecting, continued and parked runs of cf9841e8")
+	fmt.Println("ok: edited logs, held keys, stored errors, and selecting, continued and parked runs")
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Writes or checks what a service of 47d429b8 stores: saved state machines with timeouts, ids of log entries, dead
+// Writes or checks what a service stores: saved state machines with timeouts, ids of log entries, dead
 // letters that have made keyed calls, keys of a registry with jobs that wait for them, and runs with an UndoByID.
 //
 //	garage write DIR      also writes DIR.backups, a full backup with increments
@@ -270,5 +270,5 @@ func main() {
 	}
 	stop()
 	nodes.Wait()
-	fmt.Println("ok: saved machines, ids of entries, trails of calls, jobs for connections and undos by id of 47d429b8")
+	fmt.Println("ok: saved machines, ids of entries, trails of calls, jobs for connections and undos by id")
 }
