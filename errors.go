@@ -152,6 +152,8 @@ type TermError struct {
 	// Answer says that a process which ends with it did not crash: this is what it was started to find out, for who
 	// monitors it. It is not logged. It does not travel.
 	Answer bool
+
+	class string `etf:"-" place:"-"` // see package errclass
 }
 
 // Error prints the term in Erlang's syntax. An atom, a binary or a charlist alone is printed as its text.
@@ -164,7 +166,11 @@ func (e *TermError) Error() string {
 
 // RemoteError is an error of another Go node whose type is not registered. Only its text has crossed the wire, and
 // for a reply what place.Classify says of it.
-type RemoteError struct{ Text string }
+type RemoteError struct {
+	Text string
+
+	class string `etf:"-" place:"-"` // see package errclass
+}
 
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }

@@ -3,39 +3,34 @@
 package errclass
 
 import (
-	"runtime"
+	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/banyan-go/banyan"
 )
 
-// A package-level error is not on the heap.
-var declared = &banyan.RemoteError{Text: "declined"}
-
 func TestClassBelongsToOneError(t *testing.T) {
-	received := &banyan.RemoteError{Text: "declined"}
-	Set(received, []byte("temporary"))
-	runtime.GC()
-
-	if class, remote := Get(received); class != "temporary" || !remote {
-		t.Errorf("the received error has class %q, remote %v", class, remote)
-	}
-	if class, remote := Get(declared); class != "" || !remote {
-		t.Errorf("another error with its text has class %q, remote %v", class, remote)
-	}
-	if *received != *declared {
-		t.Error("the class makes two errors with one text differ")
+	for _, pair := range [][2]error{
+		{&banyan.RemoteError{Text: "declined"}, &banyan.RemoteError{Text: "declined"}},
+		{&banyan.TermError{Term: "busy"}, &banyan.TermError{Term: "busy"}},
+	} {
+		Set(pair[0], []byte("temporary"))
+		if class, remote := Get(pair[0]); class != "temporary" || !remote {
+			t.Errorf("the received %T has class %q, remote %v", pair[0], class, remote)
+		}
+		if class, remote := Get(pair[1]); class != "" || !remote {
+			t.Errorf("another %T with its text has class %q, remote %v", pair[1], class, remote)
+		}
 	}
 }
 
-func TestClassIsCollectedWithItsError(t *testing.T) {
-	var table weakTable[banyan.TermError]
-	table.set(&banyan.TermError{Term: "busy"}, "temporary")
-	for empty := false; !empty; { // until the test times out
-		runtime.GC()
-		empty = true
-		for range table.classes.Range {
-			empty = false
+func TestLocalErrorsTakeNoClass(t *testing.T) {
+	wrapped := fmt.Errorf("pay: %w", &banyan.RemoteError{Text: "declined"})
+	for _, err := range []error{nil, errors.New("declined"), wrapped, (*banyan.RemoteError)(nil)} {
+		Set(err, []byte("temporary"))
+		if class, remote := Get(err); class != "" || remote {
+			t.Errorf("%T has class %q, remote %v", err, class, remote)
 		}
 	}
 }
