@@ -11,7 +11,6 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/carry"
 )
 
@@ -22,7 +21,7 @@ import (
 //
 // If the context of a call or cast has a non-empty T under key, then self.Value(key) returns it in the handler,
 // and the handler's own calls and casts pass it on. Package place stores it with posts, jobs and reminders. It is
-// not sent to Erlang, or to nodes of an earlier release.
+// not sent to Erlang.
 //
 // The names and URL-escaped values of one message are limited to 4 KiB in total; a message that exceeds the limit
 // is not sent. A name consists of up to 64 lowercase ASCII letters, digits, underscores, dots and hyphens. Carry
@@ -150,8 +149,7 @@ func (l *remoteNode) carries(from caller, carried carry.Set) (carry.Set, error) 
 			return "", err
 		}
 	}
-	// A node of version 6 would pass a call with a claim to the program's interceptors.
-	if !l.carrier.Load() || audit.IsClaim(carried) && !l.timed.Load() {
+	if !l.banyan.Load() {
 		return "", nil
 	}
 	return carried, nil

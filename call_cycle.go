@@ -65,7 +65,7 @@ func (p *Self) probe(path []waitingCaller) {
 		p.mu.Unlock()
 		path = append(slices.Clip(path), waitingCaller{p.pid, gen, title})
 		if to.proc == nil {
-			if l := to.node.remotes.get(to.pid.Node); l != nil && l.carrier.Load() {
+			if l := to.node.remotes.get(to.pid.Node); l != nil && l.banyan.Load() {
 				m := &cycleProbe{Path: path, To: l.outsider, Name: to.atom(), Call: ref}
 				if to.name == nil {
 					m.To = to.pid

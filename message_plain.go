@@ -2,7 +2,7 @@
 
 package banyan
 
-// A plain message keeps its Go type on one node, and crosses to another as an Erlang term. Released programs receive
+// A plain message keeps its Go type on one node, and crosses to another as an Erlang term. Programs receive
 // that term, so it cannot be replaced on arrival. Instead, a matcher that asks for the struct gets the struct, and the
 // sender logs each type that a receiver may fail to recognize.
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -32,12 +33,7 @@ type remoteNode struct {
 	name     Atom        // of the Peer
 	outsider PID         // of n
 	banyan   atomic.Bool // the peer said that it is one of us
-	newer    atomic.Bool // and of version 3 or later: it tells its load when asked, and hears that we drain
-	carrier  atomic.Bool // and of version 6 or later: it takes carried values, and follows probes for cycles
 	since    int64       // on the node's clock
-	forgets  atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
-	timed    atomic.Bool // and of version 7 or later: it takes the deadlines of calls
-	naming   atomic.Bool // and of version 8 or later: it names the processes that it spawns
 
 	greeting  greeting
 	abandoned abandonedCalls
@@ -101,6 +97,7 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}
+	protocol.RefusalsOf(n).Forget(string(l.name)) // this may be a new build
 	n.newLinks.call(logqueue.Of(n))
 	l.greet() // first of all
 	t.mu.Lock()
@@ -148,12 +145,13 @@ func (t *remoteTable) down(n *Node, peer Peer) {
 	l.mu.Unlock()
 	wakeRoom(behind)
 	l.greeting.settle()
+	loss := n.lossOf(l.name)
 	for ref, pr := range calls {
 		t.calls.Delete(ref)
-		pr.fail(&ProcessError{Reason: ErrNoConnection, Delivered: true}) // nobody knows, so it may have been
+		pr.fail(&ProcessError{Reason: loss, Delivered: true}) // nobody knows, so it may have been
 	}
 	for _, s := range spawns {
-		s.report(PID{}, ErrNoConnection)
+		s.report(PID{}, loss)
 	}
 	for e := range links {
 		if p := n.procs.get(e.here); p != nil {
@@ -206,7 +204,7 @@ func (n *Node) link(ctx context.Context, from caller, node Atom, until int64) (*
 		}
 		return l, nil
 	}
-	return nil, ErrNoConnection
+	return nil, n.lossOf(node)
 }
 
 func errNoTransport(node Atom) error {
@@ -263,7 +261,7 @@ func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64)
 func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64, timed bool) error {
 	s.MayWait = from.is(ctx) || !noWait(ctx)
 	for {
-		if timed && s.Body.Kind == BodyCall && until != 0 && l.timed.Load() {
+		if timed && s.Body.Kind == BodyCall && until != 0 && l.banyan.Load() {
 			s.Body.Timeout = l.n.timeLeft(until)
 		}
 		err := l.trySend(s)
@@ -457,7 +455,7 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	}
 	s := signals.Get().(*Signal)
 	s.Op, s.From, s.To, s.Name = OpSend, pid, h.pid, h.atom()
-	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.newer.Load(), Stamp: c.stamp,
+	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.banyan.Load(), Stamp: c.stamp,
 		Carried: string(carried)}
 	if system {
 		s.Body.Kind = BodySystem
@@ -479,7 +477,7 @@ func (l *remoteNode) expect(ref Reference, pr *pendingReply) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.gone {
-		return ErrNoConnection
+		return l.n.lossOf(l.name)
 	}
 	l.calls[ref] = pr
 	l.n.remotes.calls.Store(ref, pr)

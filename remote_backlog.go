@@ -220,7 +220,7 @@ func (gaveUp) Cast(*kernel, *Self) error { return nil }
 
 // tellGaveUp spares the peer a reply that nobody wants. If it does not get through, the reply is dropped here.
 func (l *remoteNode) tellGaveUp(call Reference) {
-	if !l.forgets.Load() || l.waiting.Load() {
+	if !l.banyan.Load() || l.waiting.Load() {
 		return
 	}
 	m := gaveUp{call}

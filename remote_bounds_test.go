@@ -89,7 +89,6 @@ func linked(t *testing.T, f func(t *testing.T, n *Node, p *narrow, l *remoteNode
 		n.remotes.up(n, p)
 		l := n.remotes.get("far@h")
 		l.banyan.Store(true)
-		l.forgets.Store(true)
 		f(t, n, p, l)
 		n.remotes.down(n, p)
 		if err := n.Stop(context.Background()); err != nil {

@@ -31,7 +31,7 @@ func (n *Node) SetDraining(on bool) {
 	n.tellWatchers(NodeDraining{n.name, on})
 	if m := n.remotes.nodes.Load(); m != nil {
 		for _, l := range *m {
-			if l.newer.Load() { // the others are told when they have greeted
+			if l.banyan.Load() { // the others are told when they have greeted
 				l.sayDraining(on)
 			}
 		}

@@ -28,7 +28,7 @@ type greeting struct {
 	loads loadQueries // see remote_load.go
 }
 
-// greeter is a Peer that can be a Banyan node of any version.
+// greeter is a Peer that can be a Banyan node.
 type greeter interface {
 	// MayGreet reports whether the handshake leaves it open that the peer is a Banyan node.
 	MayGreet() bool
@@ -74,7 +74,7 @@ func (l *remoteNode) probe() {
 }
 
 // awaitGreeting waits until the kind of the peer is known, or the connection is as old as limit. It fails when the
-// sender's own deadline comes first: until, or that of ctx if until is 0.
+// sender's own deadline comes first: until, or that of ctx if until is 0. It also fails if the peer is refused.
 func (l *remoteNode) awaitGreeting(ctx context.Context, from caller, until int64, limit time.Duration) error {
 	g, end := &l.greeting, l.since+int64(limit)
 	if until == 0 {
@@ -99,7 +99,7 @@ func (l *remoteNode) awaitGreeting(ctx context.Context, from caller, until int64
 			return err
 		}
 	}
-	return nil
+	return l.n.refusalOf(l.name)
 }
 
 // wait returns after d, or earlier when g is settled or ctx is done.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // kernelName is the process to which Banyan nodes send what only they understand. Erlang nodes have no such name, and
@@ -38,12 +40,6 @@ type hello struct {
 	Version int
 }
 
-// protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
-// say that they have given up; 5 since nodes answer ring_wanted;
-// 6 since messages carry values; 7 since calls carry their deadlines, and messages have hints; 8 since a spawn
-// may name its process; 9 since nodes answer load_query.
-const protocolVersion = 9
-
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }
 
@@ -67,24 +63,21 @@ func (l *remoteNode) greeted(s *Signal) bool {
 		return true
 	}
 	m, ok := s.Body.Value.(*hello)
-	if ok {
-		l.greeting.loads.supported.Store(m.Version >= 9)
-		l.naming.Store(m.Version >= 8)
-		l.timed.Store(m.Version >= 7)
-		l.carrier.Store(m.Version >= 6)
-		l.forgets.Store(m.Version >= 4)
-		l.newer.Store(m.Version >= 3)
-		l.banyan.Store(true)
-		l.n.remotes.version.Add(1)
-		if f, ok := l.Peer.(Friend); ok {
-			f.Agreed(m.Version)
-		}
-		if m.Version >= 3 {
-			l.welcome()
-		}
-		l.greeting.settle()
+	if !ok {
+		return false
 	}
-	return ok
+	if m.Version < protocol.Oldest {
+		l.refuse(m.Version)
+		return true
+	}
+	l.banyan.Store(true)
+	l.n.remotes.version.Add(1)
+	if f, ok := l.Peer.(Friend); ok {
+		f.Agreed(m.Version)
+	}
+	l.welcome()
+	l.greeting.settle()
+	return true
 }
 
 // mailboxFull tells a sending node that a process cannot take more for the moment.
@@ -112,6 +105,6 @@ func kernelSignal(l *remoteNode, m any) *Signal {
 }
 
 func (l *remoteNode) greet() {
-	m := hello{l.n.name, protocolVersion}
+	m := hello{l.n.name, protocol.Of(l.n)}
 	l.control(kernelSignal(l, &m))
 }

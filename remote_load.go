@@ -5,7 +5,6 @@ package banyan
 import (
 	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/nodelocal"
@@ -60,7 +59,7 @@ func (internals) AskLoad(n *Node, node Atom, pids []PID, limit int, hold time.Du
 		return true
 	}
 	l := n.remotes.get(node)
-	if l == nil || !l.greeting.loads.supported.Load() {
+	if l == nil || !l.banyan.Load() {
 		return false
 	}
 	pending := &l.greeting.loads
@@ -93,8 +92,6 @@ func (l *remoteNode) handleLoad(b *Body) bool {
 
 // loadQueries are the unanswered queries to one peer.
 type loadQueries struct {
-	supported atomic.Bool // the peer has version 9 or later
-
 	mu   sync.Mutex
 	last uint64
 	byID map[uint64]pendingLoad

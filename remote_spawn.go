@@ -257,13 +257,12 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 	return s, nil
 }
 
-// spawnName returns name if the peer can give it to a new process, and otherwise "". Released programs pass the option
-// to any peer.
+// spawnName returns name if the peer can give it to a new process, and otherwise "".
 func (l *remoteNode) spawnName(ctx context.Context, from caller, name Atom) (Atom, error) {
-	if err := l.awaitGreeting(ctx, from, 0, hintTime); err != nil || l.naming.Load() {
+	if err := l.awaitGreeting(ctx, from, 0, hintTime); err != nil || l.banyan.Load() {
 		return name, err
 	}
-	logqueue.Of(l.n).Warn("the option Name is ignored by an Erlang node or an earlier release", "name", string(name),
+	logqueue.Of(l.n).Warn("the option Name is ignored by an Erlang node", "name", string(name),
 		"target", string(l.name), "remedy", "let the process register itself")
 	return "", nil
 }

@@ -121,13 +121,13 @@ type Body struct {
 	TagTerm any
 	From    PID
 	Err     error
-	// Asks, of a call, wants Load in the reply. It is set towards Banyan nodes that have said that they know it.
+	// Asks, of a call, wants Load in the reply. It is set only towards Banyan nodes.
 	Asks bool
 	// Stamp, of a call, lets the server recognize a repeat. A transport passes it on unread. It is never set with Asks.
 	Stamp string
 	// Carried, of a call or cast, has the values of [Carry]. A transport passes it on unread.
 	Carried string
-	// Timeout, of a call, is the time left until its deadline, or 0. It is set only towards nodes that understand it.
+	// Timeout, of a call, is the time left until its deadline, or 0. It is set only towards Banyan nodes.
 	Timeout time.Duration
 	Load    Load
 }

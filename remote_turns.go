@@ -85,11 +85,6 @@ func (t *Turns) Complete(rt ReplyType, value any, err error) {
 	t.p.complete(rt, value, err, t.coro())
 }
 
-// DeliverCasts delivers none of the casts and returns 0, so the transport decodes them and calls Deliver for each.
-//
-// Deprecated: Call Deliver.
-func (t *Turns) DeliverCasts(peer Peer, s *Signal, fields [][]byte) int { return 0 }
-
 // Run runs the turn of the process that was made ready, if there is a processor for it, and perhaps of those that it wakes
 // in turn; else it leaves that to a worker. Functions run one after another; what they and their ends have to say to the peer
 // goes out in one piece. False: over was called meanwhile, and the caller must read no more.

@@ -54,8 +54,7 @@ type Config struct {
 	// dist.Config.OtherCookie. Default: that other cookie, if the cookie is the secret.
 	OtherSecret string
 	// CallersProveFirst makes whoever connects to this node's gossip prove the secret before this node does, as on links. A
-	// stranger then gets nothing to test guesses against. Nodes of the first release cannot connect to such a node, so it is
-	// off by default. Later ones can, whether or not they have it set.
+	// stranger then gets nothing to test guesses against. Other nodes can connect whether or not they have it set.
 	CallersProveFirst bool
 	// Listen is the address of the gossip, host:port, for TCP and UDP. Default 127.0.0.1:0.
 	Listen string

@@ -321,7 +321,7 @@ func TestUntold(t *testing.T) {
 func TestRecordTravels(t *testing.T) {
 	id := gossip.ID{Name: "a@h", Instance: 7}
 	r := record{name: "a@h", instance: 7, inc: 3, over: 2, creation: 9, revision: 4, state: Draining, weight: 2.5, zone: "z", version: "v1", roles: []string{"io", ""},
-		capacity: 1000, port: 4370}
+		capacity: 1000, port: 4370, protocol: 9}
 	got, err := decodeRecord(id, r.encode())
 	if err != nil || !reflect.DeepEqual(got, r) {
 		t.Fatal(got, err)
@@ -330,9 +330,13 @@ func TestRecordTravels(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	// Cut between two fields it is one of a version that did not have the others yet, cut anywhere else it is none.
-	whole := map[int]record{34: r, 36: r, 39: r, 44: r, 48: r, 49: r}
+	whole := map[int]record{34: r, 36: r, 39: r, 44: r, 48: r, 49: r, 50: r}
 	for size, want := range whole {
-		if want.port = 0; size < 48 {
+		want.protocol = 0
+		if size < 50 {
+			want.port = 0
+		}
+		if size < 48 {
 			want.capacity = 0
 		}
 		if size < 44 {
@@ -363,13 +367,21 @@ func TestRecordOfToday(t *testing.T) {
 	for _, row := range []struct {
 		text     string
 		capacity uint32
+		port     uint16
+		protocol uint8
 		today    bool // the one that is written
-	}{{first, 0, false}, {first + "000003e8", 1000, true}} {
+	}{
+		{first, 0, 0, 0, false},
+		{first + "000003e8", 1000, 0, 0, false},
+		{first + "000003e8" + "1112", 1000, 4370, 0, false},
+		{first + "000003e8" + "0000" + "09", 1000, 0, 9, true},
+		{first + "000003e8" + "1112" + "09", 1000, 4370, 9, true},
+	} {
 		b, err := hex.DecodeString(row.text)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want.capacity = row.capacity
+		want.capacity, want.port, want.protocol = row.capacity, row.port, row.protocol
 		got, err := decodeRecord(gossip.ID{Name: "a@h", Instance: 7}, b)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Error(got, err)

@@ -31,6 +31,7 @@ type record struct {
 	roles    []string
 	capacity uint32
 	port     uint16 // for connections between nodes, if it is fixed
+	protocol uint8  // the version of docs/protocol.md; 0: only its hello says
 }
 
 const (
@@ -55,10 +56,8 @@ func (r record) encode() []byte {
 		b = appendText(b, role)
 	}
 	b = binary.BigEndian.AppendUint32(b, r.capacity)
-	if r.port != 0 {
-		b = binary.BigEndian.AppendUint16(b, r.port)
-	}
-	return b
+	b = binary.BigEndian.AppendUint16(b, r.port)
+	return append(b, r.protocol)
 }
 
 func appendText(b []byte, s string) []byte { return append(append(b, byte(len(s))), s...) }
@@ -75,7 +74,7 @@ func decodeRecord(id gossip.ID, b []byte) (r record, err error) {
 		return r, errRecord
 	}
 	// A record may end after any field: who wrote it did not have the others yet, and they are zero. New fields are
-	// read behind port.
+	// read behind protocol.
 	b = b[fixed:]
 	text := func() (s string) {
 		ok := false
@@ -109,6 +108,9 @@ func decodeRecord(id gossip.ID, b []byte) (r record, err error) {
 	r.capacity = binary.BigEndian.Uint32(b)
 	if b = b[4:]; len(b) >= 2 {
 		r.port = binary.BigEndian.Uint16(b)
+	}
+	if len(b) >= 3 {
+		r.protocol = b[2]
 	}
 	return r, nil
 }

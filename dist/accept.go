@@ -197,6 +197,9 @@ func (c *call) admit() error {
 	if !c.t.admission.allowed(banyan.Atom(name)) {
 		return fmt.Errorf("%w: %.64q", ErrNotAllowed, name)
 	}
+	if err := c.t.checkProtocol(c.machine.Peer()); err != nil {
+		return err
+	}
 	c.machine.SetCookies(c.t.admission.cookiesOf(banyan.Atom(name)))
 	return c.t.checkPeerName(c.conn, name)
 }

@@ -20,7 +20,7 @@ type LinkInfo struct {
 	Silent time.Duration
 	// Beat is how often the peer has promised to show life; 0: it has not, as Erlang nodes.
 	Beat time.Duration
-	// Banyan: the peer has greeted this node as a Banyan node that knows of beats and tunnels. False in the first moments of a link too.
+	// Banyan: the peer has greeted this node as a Banyan node. False in the first moments of a link too.
 	Banyan bool
 	// Via is the node that the link goes through; empty: it goes to the peer itself. See PeerVia.
 	Via banyan.Atom
@@ -29,14 +29,6 @@ type LinkInfo struct {
 	BytesIn, BytesOut uint64
 	// Queued is how many bytes wait to be written.
 	Queued int
-	// SharedMemory is always false.
-	//
-	// Deprecated: Nodes no longer use shared memory.
-	SharedMemory bool
-	// WhyNotShared is always empty.
-	//
-	// Deprecated: Nodes no longer use shared memory.
-	WhyNotShared string
 }
 
 const (

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // Two friends that have nothing to say show life as often as they have promised; real traffic counts.
@@ -22,8 +23,8 @@ func TestBeats(t *testing.T) {
 		if l := tb.Links()[0]; l.Beat != 0 || l.Silent < 9*time.Second {
 			t.Fatalf("before the greeting: %+v", l)
 		}
-		ab.(banyan.Friend).Agreed(2)
-		ba.(banyan.Friend).Agreed(2)
+		ab.(banyan.Friend).Agreed(protocol.Version)
+		ba.(banyan.Friend).Agreed(protocol.Version)
 		pass(time.Second)
 		for range 200 {
 			pass(97 * time.Millisecond)
@@ -68,13 +69,12 @@ func TestErlangNodesGetNoBeats(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := silent(t, m)
-		up := b.next(t, "up")
+		b.next(t, "up")
 		n := make(chan int, 1)
 		go func() {
 			got, _ := io.Copy(io.Discard, c)
 			n <- int(got)
 		}()
-		up.peer.(banyan.Friend).Agreed(1) // a Banyan node of before
 		pass(time.Minute)
 		c.Close()
 		if got := <-n; got > 5*tickSize {

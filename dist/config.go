@@ -86,10 +86,6 @@ type Config struct {
 	Network Network
 	// Names knows where nodes are. Default &EPMD{}.
 	Names Names
-	// NoSharedMemory has no effect.
-	//
-	// Deprecated: Nodes no longer use shared memory.
-	NoSharedMemory bool
 }
 
 // Validate lists everything that is wrong with c. It touches neither files nor the network.

@@ -329,6 +329,9 @@ func (t *Transport) callUp(ctx context.Context, conn net.Conn, name banyan.Atom,
 		case handshake.Wait:
 			return nil, errYielded
 		case handshake.Done:
+			if err := t.checkProtocol(d.Peer()); err != nil {
+				return nil, err
+			}
 			conn.SetDeadline(time.Time{})
 			l := t.newLink(conn, d.Peer())
 			if a.renews != nil {

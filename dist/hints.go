@@ -15,9 +15,6 @@ import (
 // hintedAtom begins {Atom, Hints, Message} between Banyan nodes, where Message is any other form. See package hint.
 const hintedAtom banyan.Atom = "$banyan_hinted"
 
-// hintVersion is the protocol version from which a peer understands it.
-const hintVersion = 7
-
 // hintedBody is body for a peer that takes hints. Whether there are any is known only afterwards, so the wrapper is
 // inserted then.
 func (e *encoder) hintedBody(s *banyan.Signal) error {
@@ -84,7 +81,7 @@ func (r *receiver) hintedBody(s *banyan.Signal) (deliver bool, err error) {
 
 // expectsHints reports whether hints can follow hintedAtom here: it is the outermost wrapper, and from a Banyan node.
 func (r *receiver) expectsHints(b *banyan.Body) bool {
-	return !r.hinted && b.Timeout == 0 && b.Carried == "" && r.l.takesHints.Load() && r.dec.Peek() == etf.KindBinary
+	return !r.hinted && b.Timeout == 0 && b.Carried == "" && r.l.friend.Load() && r.dec.Peek() == etf.KindBinary
 }
 
 // generic reads a message of no known type into s. deliver is false if the term is valid only with its hints, as a NaN

@@ -9,24 +9,27 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 type freeForm struct{ V any }
 
 func init() { banyan.RegisterType[freeForm]() }
 
-func TestOnlyCurrentPeersGetHints(t *testing.T) {
+func TestOnlyBanyanPeersGetHints(t *testing.T) {
 	sent, generic := freeForm{[]any{"a", true}}, freeForm{etf.List{[]byte("a"), etf.Atom("true")}}
-	for version, want := range map[int]any{0: generic, hintVersion - 1: generic, hintVersion: sent} {
+	for greeted, want := range map[bool]any{false: generic, true: sent} {
 		synctest.Test(t, func(t *testing.T) {
 			_, _, a, b, ab, ba := connected(t, newMemory(), noPoll)
-			ab.(banyan.Friend).Agreed(version)
-			ba.(banyan.Friend).Agreed(version)
+			if greeted {
+				ab.(banyan.Friend).Agreed(protocol.Version)
+				ba.(banyan.Friend).Agreed(protocol.Version)
+			}
 			if err := ab.Send(text(a.pid(5), b.pid(5), sent)); err != nil {
 				t.Fatal(err)
 			}
 			if got := b.next(t, "signal").signal.Body.Value; !reflect.DeepEqual(got, want) {
-				t.Errorf("version %d: want %#v, got %#v", version, want, got)
+				t.Errorf("greeted %v: want %#v, got %#v", greeted, want, got)
 			}
 		})
 	}

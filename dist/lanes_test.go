@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // gatedConn writes only while its gate is open.
@@ -89,7 +90,7 @@ const laneBig, laneLarge = 900_000, 100_000
 func TestOrderWhenLanesBegin(t *testing.T) {
 	stalled(t, func(l *stalledLink) {
 		l.binary(laneBig)
-		l.Agreed(friendVersion)
+		l.Agreed(protocol.Version)
 		l.binary(laneLarge)
 		l.binary(1)
 		go l.binary(2)
@@ -101,7 +102,7 @@ func TestOrderWhenLanesBegin(t *testing.T) {
 // A message may be on its way for longer than lanes last.
 func TestOrderWhenLanesEnd(t *testing.T) {
 	stalled(t, func(l *stalledLink) {
-		l.Agreed(friendVersion)
+		l.Agreed(protocol.Version)
 		l.binary(laneBig)
 		l.bulkAt.Store(0) // as the clock does
 		l.binary(1)
@@ -112,7 +113,7 @@ func TestOrderWhenLanesEnd(t *testing.T) {
 // A goroutine's exit signals and spawn requests stay behind its messages.
 func TestSignalsKeepToTheLaneOfTheirGoroutine(t *testing.T) {
 	stalled(t, func(l *stalledLink) {
-		l.Agreed(friendVersion)
+		l.Agreed(protocol.Version)
 		l.binary(laneBig)
 		from := l.a.pid(outsider)
 		l.put(&banyan.Signal{Op: banyan.OpExit2, From: from, To: l.b.pid(1), Reason: banyan.ErrShutdown})
@@ -127,7 +128,7 @@ func TestSlowMessageBeforeLanesBegin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lastingGate = make(chan struct{})
 		_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
-		ba.(banyan.Friend).Agreed(friendVersion)
+		ba.(banyan.Friend).Agreed(protocol.Version)
 		tag := a.ref(1)
 		a.expect(tag, reflect.TypeFor[lasting]())
 		ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(outsider), To: a.pid(1),

@@ -60,8 +60,6 @@ type link struct {
 	bulkAt        atomic.Int64  // when a goroutine that is no process last sent something large, on the link's clock; 0: long ago
 	doubtAt       int64         // the beater's: when the peer may be called anew again, if nothing comes
 
-	takesHints atomic.Bool // the peer understands hintedAtom; see Agreed
-
 	filled atomic.Bool // q.mayRefuse was true, and no sender has found it false since; written under mu
 
 	mu      sync.Mutex

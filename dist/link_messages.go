@@ -10,7 +10,7 @@ import (
 )
 
 // What the links of two Banyan nodes say to each other beside Erlang's protocol: messages to a name that no process has. An Erlang
-// node would drop them, and gets none: they are sent only to a peer that has said that it is one of us, and understands them.
+// node would drop them, and gets none: they are sent only to a peer that has said that it is one of us.
 // docs/protocol.md has the list.
 const (
 	friendName banyan.Atom = "banyan_link"
@@ -23,19 +23,11 @@ const (
 	relayData etf.Atom = "data" // {data, Id, Binary}
 	relayRoom etf.Atom = "room" // {room, Id, Bytes}: so many were read
 	relayEnd  etf.Atom = "end"  // {'end', Id, Why}: there is no more; an empty Why is a normal end
-
-	// Earlier releases ask for a ring in shared memory, and hold a socket open until they get an answer.
-	ringWanted etf.Atom = "ring_wanted" // {ring_wanted, Version, Address, From, To}
-	ringSent   etf.Atom = "ring_sent"   // {ring_sent, 0, Why} refuses
 )
 
-// friendVersion is the version of the greeting from which on a peer understands them.
-const friendVersion = 2
-
 // Agreed implements banyan.Friend: the peer has greeted us.
-func (l *link) Agreed(version int) {
-	l.takesHints.Store(version >= hintVersion)
-	if version >= friendVersion && !l.friend.Swap(true) {
+func (l *link) Agreed(int) {
+	if !l.friend.Swap(true) {
 		l.t.wakeBeater() // he is to be told of our beats
 	}
 }
@@ -63,8 +55,6 @@ func (r *receiver) word() error {
 	case !ok:
 	case q[0] == friendBeats:
 		r.l.promised.Store(int64(min(max(n, 0), maxBeat.Milliseconds())) * int64(time.Millisecond))
-	case q[0] == ringWanted:
-		r.l.tell(ringSent, 0, []byte("this release does not use shared memory"))
 	case len(q) == 3:
 		r.l.t.relays.word(leg{r.l, n}, q[0], q[2])
 	}

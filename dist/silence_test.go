@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // forgettable is a connection that a firewall may forget: what is written at either end vanishes then.
@@ -71,8 +72,8 @@ func friends(t *testing.T, dial func(net.Conn) net.Conn) (ta, tb *Transport, a, 
 	m.mu.Lock()
 	m.dialled = dial
 	m.mu.Unlock()
-	ab.(banyan.Friend).Agreed(2)
-	ba.(banyan.Friend).Agreed(2)
+	ab.(banyan.Friend).Agreed(protocol.Version)
+	ba.(banyan.Friend).Agreed(protocol.Version)
 	for _, t := range []*Transport{ta, tb} {
 		t.Beat(200 * time.Millisecond)
 	}
@@ -138,8 +139,8 @@ func TestPauseCostsNoLink(t *testing.T) {
 		m := newMemory()
 		m.dialled = hold
 		ta, tb, a, b, ab, ba := connected(t, m, noPoll)
-		ab.(banyan.Friend).Agreed(2)
-		ba.(banyan.Friend).Agreed(2)
+		ab.(banyan.Friend).Agreed(protocol.Version)
+		ba.(banyan.Friend).Agreed(protocol.Version)
 		ta.Beat(200 * time.Millisecond)
 		tb.Beat(200 * time.Millisecond)
 		pass(time.Second)

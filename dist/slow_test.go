@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // lasting takes as long to decode as the test wants.
@@ -152,8 +153,8 @@ func TestLanesOfGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		_, _, a, b, ab, ba := connected(t, m, noPoll)
-		ab.(banyan.Friend).Agreed(2)
-		ba.(banyan.Friend).Agreed(2)
+		ab.(banyan.Friend).Agreed(protocol.Version)
+		ba.(banyan.Friend).Agreed(protocol.Version)
 		to := b.pid(1)
 		send := func(v any) {
 			for {

@@ -23,14 +23,6 @@ type Link struct {
 	Silent            time.Duration // time since anything was received
 	BytesIn, BytesOut int64
 	Queued            int // bytes waiting to be written
-	// SharedMemory is set only by nodes of earlier releases.
-	//
-	// Deprecated: Nodes no longer use shared memory.
-	SharedMemory bool
-	// WhyNotShared is set only by nodes of earlier releases.
-	//
-	// Deprecated: Nodes no longer use shared memory.
-	WhyNotShared string
 	// RecentIn and RecentOut are the bytes received and sent during the last interval, whose length is Recent. All
 	// three are 0 if unknown.
 	RecentIn, RecentOut int64

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"net/url"
-	"strings"
 
 	"github.com/banyan-go/banyan/internal/carry"
 )
@@ -47,9 +46,6 @@ func (c Claim) Encode() carry.Set {
 	}
 	return carry.Set(text)
 }
-
-// IsClaim reports whether s is a result of Encode.
-func IsClaim(s carry.Set) bool { return strings.HasPrefix(string(s), claimPrefix) }
 
 // DecodeClaim is the reverse of Encode. It ignores what is malformed.
 func DecodeClaim(s carry.Set) Claim {
