@@ -46,7 +46,8 @@ func (a acquaintance) String() string {
 // readAcquaintances reads a file. Lines that are none are passed over: all that comes of a wrong one is an attempt to join.
 func readAcquaintances(r io.Reader) (list []acquaintance) {
 	b, _ := io.ReadAll(io.LimitReader(r, maxFile)) // what was read before an error is as good as any
-	for line := range strings.Lines(textfile.Decode(b)) {
+	text, _ := textfile.Decode(b)                  // likewise
+	for line := range strings.Lines(text) {
 		addr, rest, _ := strings.Cut(line, "#")
 		addr = strings.TrimSpace(addr)
 		if _, _, err := net.SplitHostPort(addr); err != nil {

@@ -219,10 +219,12 @@ func readAuthorities(name string) (list []*x509.Certificate, _ error) {
 	if err == nil && len(rest) > maxAuthorities {
 		err = fmt.Errorf("it has over %d bytes", maxAuthorities)
 	}
+	if err == nil {
+		rest, err = textfile.PEM(rest)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("reading authorities from %s: %w", name, err)
 	}
-	rest = textfile.PEM(rest)
 	for {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {

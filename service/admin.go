@@ -57,15 +57,23 @@ func (c *config) users() ([]observer.User, error) {
 	if c.adminAuth == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(c.adminAuth)
-	var users []observer.User
-	if err == nil {
-		users, err = parseUsers(textfile.Decode(text))
-	}
+	users, err := readUsers(c.adminAuth)
 	if err != nil {
 		return nil, fmt.Errorf("-admin-auth %s: %w", c.adminAuth, err)
 	}
 	return users, nil
+}
+
+func readUsers(path string) ([]observer.User, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return nil, err
+	}
+	return parseUsers(text)
 }
 
 // checkAdminRole refuses a -admin-role that would be ignored, or that a proxy on this machine could give to others.

@@ -90,7 +90,7 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 		"# ours\ra:1\r\ufeffb:2":                           "[a:1 b:2]",
 		"SEEDS=a:1":                                        `[SEEDS=a:1] "SEEDS=a:1"`,
 		"${HOST}:1":                                        `[${HOST}:1] "${HOST}:1"`,
-		"a\x00b\x00":                                       "[a\x00b\x00] invalid address",
+		"a\x00b\x00":                                       "[] UTF-16 without a byte order mark",
 		"a:one":                                            `[a:one] "a:one"`,
 		"a:70000":                                          `[a:70000] "a:70000"`,
 		":7946":                                            `[:7946] ":7946"`,

@@ -121,7 +121,14 @@ func read(path string) (string, error) {
 	}
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxFile))
-	return textfile.Decode(b), err
+	if err != nil {
+		return "", err
+	}
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
 }
 
 // every does it now, soon again, and then each d, until ctx ends or it fails. Nodes that are started together look before the others have come.

@@ -36,7 +36,7 @@ func readKeyFile(c *cobra.Command, path string) ([]listedKey, error) {
 	defer in.Close()
 	text, err := io.ReadAll(io.LimitReader(in, maxKeyFile+1))
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if len(text) > maxKeyFile {
 		return nil, usage("%s is larger than %d MiB: split it, or use --prefix", name, maxKeyFile>>20)

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"unicode/utf16"
+
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 func inUTF16(order binary.AppendByteOrder, text string) string {
@@ -32,8 +34,8 @@ func TestEntityLines(t *testing.T) {
 		"UTF-16BE":          {inUTF16(binary.BigEndian, byteOrderMark+a+"\n"+b), both},
 		"blank lines":       {"\n \r\n" + b + "\n\n", `3 🌳 "é";`},
 		"long line":         {`{"key":"a","state":"` + long + `"}`, long},
-		"odd UTF-16":        {little + "{", "3 invalid text encoding"},
-		"lone surrogate":    {little + "\x00\xd8x\x00", "3 invalid text encoding"},
+		"odd UTF-16":        {little + "{", "fatal line 3: invalid text encoding"},
+		"lone surrogate":    {little + "\x00\xd8x\x00", "fatal line 3: invalid text encoding"},
 		"UTF-16 sans BOM":   {little[2:], "fatal line 1: invalid text encoding"},
 		"Latin-1":           {a + "\n{\"key\":\"\xe9\",\"state\":1}", "2 invalid text encoding"},
 		"array":             {"\n[" + a + "]", "fatal line 2: found a JSON array"},
@@ -51,12 +53,9 @@ func TestEntityLines(t *testing.T) {
 		"surrogate in key":  {`{"key":"\ud800","state":1}`, "unpaired surrogate"},
 		"replacement char.": {`{"key":"\uFFFD","state":1}`, "1 \ufffd 1;"},
 	} {
-		var text bytes.Buffer
-		if err := copyText(&text, iotest.OneByteReader(strings.NewReader(c.text))); err != nil {
-			t.Fatal(err)
-		}
+		text := textfile.NewReader(iotest.OneByteReader(strings.NewReader(c.text)))
 		got := ""
-		for l, err := range readEntityLines(&text) {
+		for l, err := range readEntityLines(text) {
 			switch {
 			case err != nil:
 				got += "fatal " + err.Error()

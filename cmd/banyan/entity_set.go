@@ -96,7 +96,7 @@ func readState(c *cobra.Command, path string) ([]byte, error) {
 	state, err := io.ReadAll(io.LimitReader(in, maxStateText+1))
 	switch {
 	case err != nil:
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", name, err)
 	case len(state) > maxStateText:
 		return nil, fmt.Errorf("%s is larger than the limit of %d MiB", name, maxStateText>>20)
 	case len(bytes.TrimSpace(state)) == 0:

@@ -111,7 +111,11 @@ func (s Service) token() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("CONSUL_HTTP_TOKEN_FILE: %w", err)
 	}
-	return strings.TrimSpace(textfile.Decode(b)), nil
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return "", fmt.Errorf("CONSUL_HTTP_TOKEN_FILE: %s: %w", path, err)
+	}
+	return strings.TrimSpace(text), nil
 }
 
 // yes reads a variable that says whether.
@@ -150,14 +154,14 @@ func tlsConfig() (*tls.Config, error) {
 		files = []string{file}
 	}
 	for _, file := range files {
-		pem, err := os.ReadFile(file)
+		pem, err := textfile.ReadPEM(file)
 		if err != nil {
 			return nil, fmt.Errorf("CONSUL_CACERT or CONSUL_CAPATH: %w", err)
 		}
 		if c.RootCAs == nil {
 			c.RootCAs = x509.NewCertPool()
 		}
-		if !c.RootCAs.AppendCertsFromPEM(textfile.PEM(pem)) {
+		if !c.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("CONSUL_CACERT or CONSUL_CAPATH: %s has no certificate", file)
 		}
 	}

@@ -25,7 +25,7 @@ const leaves = "internal"
 // rooms are the layers of the house, from the ground up. Imports point downwards only. The table says what is so: a
 // room that has no package, or may import what it does not, fails TestRoomsAreSo.
 var rooms = []room{
-	{leaves, nil, "the leaves import the standard library only, so that everything may stand on them"},
+	{leaves, nil, "the leaves import no other room, so that everything may stand on them"},
 	{"", nil, "the runtime knows no network and no wire: it meets package dist through its own interface Transport"},
 	{"etf", nil, "the term format is of use without the runtime, and shares only the identifiers of internal/term with it"},
 	{"internal/codec", []string{"etf"}, "stored values of earlier releases are Erlang terms"},

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package textfile reads small text files as people save them: editors add a byte-order mark, and some write UTF-16.
+// Package textfile reads text files as people save them: editors add a byte-order mark, and some write UTF-16.
 //
-//	text := textfile.Decode(b)
+//	text, err := textfile.Decode(b)
 //
 // # Concurrency
 //

@@ -73,7 +73,10 @@ func Read(path string, group bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("dist: reading the cookie: %w", err)
 	}
-	text := textfile.Decode(b)
+	text, err := textfile.Decode(b)
+	if err != nil {
+		return "", fmt.Errorf("dist: the cookie file %s: %w", path, err)
+	}
 	if filepath.Base(path) != ".erlang.cookie" { // which Erlang nodes read too, with the blanks
 		text = strings.TrimRight(text, " \t\r\n")
 	}

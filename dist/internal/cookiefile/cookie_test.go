@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
-	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 // A user's cookie may stand in Erlang's second place. Then none is made in the first, where the next Erlang node would
@@ -55,8 +54,13 @@ func TestCookieText(t *testing.T) {
 		"\xef\xbb\xbfsecret\n": "secret", "\xff\xfes\x00e\x00c\x00\r\x00\n\x00": "sec", "\xfe\xff\x00s\x00e\x00c": "sec", long: long,
 		"": "error: 0 non-empty lines", " \n\n": "error: 0 non-empty lines", "a\nb\n": "error: 2 non-empty lines", " secret": "error: blanks",
 		"\"secret\"\n": "error: quotes", "'secret'": "error: quotes", "a\tb": "error: control", long + "x": "error: not 256", "\u20ac": "error: Latin-1",
+		"\xff\xfes\x00e\x00c": "error: UTF-16 is truncated", "s\x00e\x00": "error: UTF-16 without",
 	} {
-		got, err := cookieOf(textfile.Decode([]byte(text)))
+		path := filepath.Join(t.TempDir(), ".erlang.cookie")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got, err := Read(path, false)
 		if part, bad := strings.CutPrefix(want, "error: "); bad != (err != nil) || bad && !strings.Contains(err.Error(), part) || !bad && got != want {
 			t.Errorf("%q: %q, %v; want %s", text, got, err, want)
 		}

@@ -29,7 +29,11 @@ func Parse(text []byte) (term any, err error) {
 	if len(text) > MaxSize {
 		return nil, fmt.Errorf("%w: %d bytes, more than %d", ErrSyntax, len(text), MaxSize)
 	}
-	p := &parser{rest: textfile.Decode(text), line: 1}
+	decoded, err := textfile.Decode(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrSyntax, err)
+	}
+	p := &parser{rest: decoded, line: 1}
 	if !utf8.ValidString(p.rest) {
 		return nil, fmt.Errorf("%w: the file is not UTF-8", ErrSyntax)
 	}
