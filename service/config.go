@@ -202,6 +202,10 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 	c.flags.VisitAll(func(f *flag.Flag) {
 		source := variable(f.Name)
 		v, ok := lookup(source)
+		if _, marked := lookup("\ufeff" + source); marked {
+			errs = append(errs, fmt.Errorf("the name of %s begins with a byte order mark: "+
+				"save the file of variables as UTF-8 without one", source))
+		}
 		if !ok && f.Name == "epmd" {
 			source = erlangEPMDPort
 			v, _ = lookup(source)

@@ -44,6 +44,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err != nil {
 		return err
 	}
+	if err := c.checkLookalikes(); err != nil {
+		return err
+	}
 	if err := c.makeDirectories(); err != nil {
 		return err
 	}

@@ -68,30 +68,58 @@ func TestEverySettingIgnoresBlanks(t *testing.T) {
 	})
 }
 
-// Earlier releases took a CR or a blank as part of the name. Removing it would start an empty database.
-func TestDataDirectoryWithBlanksIsKept(t *testing.T) {
-	for _, name := range []string{"data\r", "data ", "data \r"} {
-		dir := filepath.Join(t.TempDir(), name)
-		for _, d := range []string{dir, strings.TrimSpace(dir)} {
-			if err := os.Mkdir(d, 0o700); err != nil {
+// A data directory can have a name that no setting reaches. Starting beside it would create an empty database.
+func TestLookalikeDirectoryStopsTheStart(t *testing.T) {
+	for _, format := range []string{"%s\r", "%s ", "%s \r", "%s\t\n", "%s\u00a0", " %s", `"%s"`, "'%s'\r", ` " %s " `} {
+		for _, path := range []string{"data", "data/", "var/data", filepath.Join(t.TempDir(), "data")} {
+			t.Chdir(t.TempDir())
+			stored := fmt.Sprintf(format, path)
+			if err := os.MkdirAll(filepath.Join(stored, "shop@127.0.0.1", "log"), 0o700); err != nil {
 				t.Skip(err)
 			}
-		}
-		expect := func(variable string, args ...string) {
-			if c, err := readSettings(map[string]string{"BANYAN_DATA": variable}, args...); err != nil || c.data != dir {
-				t.Errorf("%q %q: got %q, %v", variable, args, c.data, err)
+			for _, name := range []string{"BANYAN_DATA", "BANYAN_BACKUP_DIR", "BANYAN_RESTORE"} {
+				for _, value := range []string{stored, stored + "\r", path} {
+					c, err := readSettings(map[string]string{name: value})
+					if err == nil {
+						err = c.checkLookalikes()
+					}
+					if !strings.Contains(fmt.Sprint(err), fmt.Sprintf("%q exists", stored)) {
+						t.Errorf("%s=%q beside %q: %v", name, value, stored, err)
+					}
+				}
 			}
 		}
-		values := []string{dir}
-		if !strings.HasSuffix(dir, "\r") {
-			values = append(values, dir+"\r")
-			expect(`"` + dir + `"`)
-		}
-		for _, value := range values {
-			expect(value)
-			expect("", "-data", value)
-			expect("", "-data="+value)
-		}
+	}
+}
+
+func TestLookalikeIsCheckedBeforeAnythingIsCreated(t *testing.T) {
+	data := filepath.Join(t.TempDir(), "data")
+	if err := os.Mkdir(data+"\r", 0o700); err != nil {
+		t.Skip(err)
+	}
+	c, err := readSettings(nil, "-data", data+"\r")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := new(parts).run(t.Context(), "shop", c); !strings.Contains(fmt.Sprint(err), "rename it") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := os.Stat(data); err == nil {
+		t.Error("an empty directory was created")
+	}
+	// After the remedy, the same value opens the directory.
+	if err := os.Rename(data+"\r", data); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.checkLookalikes(); err != nil || c.data != data {
+		t.Errorf("got %q, %v", c.data, err)
+	}
+}
+
+func TestVariableAfterByteOrderMarkIsRefused(t *testing.T) {
+	_, err := readSettings(map[string]string{"\ufeffBANYAN_DATA": "/var/lib/shop"})
+	if !strings.Contains(fmt.Sprint(err), "BANYAN_DATA begins with a byte order mark") {
+		t.Error(err)
 	}
 }
 

@@ -7,36 +7,19 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-
-	"github.com/banyan-go/banyan/internal/setting"
 )
 
-// verbatimFlags select by key or text. Without its blanks, a value could select more than the user has asked for.
-var verbatimFlags = []string{"action", "before", "error", "from", "name", "object", "prefix", "user"}
+// blankFlags take a key, a text or a list of nodes, which may begin or end with white space.
+var blankFlags = []string{"action", "before", "error", "from", "name", "node", "object", "prefix", "user"}
 
-// ignoreBlanks makes the flags of a command and its subcommands ignore white space around their values.
-func ignoreBlanks(root *cobra.Command) {
-	trimFlags(root)
-	printUsage := root.UsageFunc()
-	root.SetUsageFunc(func(c *cobra.Command) error {
-		for _, f := range visited(c.Flags().VisitAll) {
-			if v, ok := f.Value.(trimmedValue); ok {
-				f.Value = v.flagValue // cobra hides a zero default only for its own types
-			}
-		}
-		return printUsage(c)
-	})
-}
-
-func trimFlags(c *cobra.Command) {
-	for _, f := range append(visited(c.Flags().VisitAll), visited(c.PersistentFlags().VisitAll)...) {
-		if !slices.Contains(verbatimFlags, f.Name) {
-			f.Value = trimmedValue{f.Value}
+// refuseBlanks fails for white space around the value of any other flag. As a filter, it would silently match nothing.
+func refuseBlanks(c *cobra.Command, _ []string) error {
+	for _, f := range visited(c.Flags().Visit) {
+		if value := f.Value.String(); value != strings.TrimSpace(value) && !slices.Contains(blankFlags, f.Name) {
+			return usage("invalid --%s %q: remove the white space around the value", f.Name, value)
 		}
 	}
-	for _, sub := range c.Commands() {
-		trimFlags(sub)
-	}
+	return nil
 }
 
 // visited collects what a function visits.
@@ -45,37 +28,16 @@ func visited[F any](visit func(func(F))) (list []F) {
 	return list
 }
 
-// flagValue is the interface of cobra's flags.
-type flagValue interface {
-	String() string
-	Set(string) error
-	Type() string
-}
-
-type trimmedValue struct{ flagValue }
-
-func (v trimmedValue) Set(text string) error { return v.flagValue.Set(trimValue(text)) }
-
-// trimValue keeps a value that is all blanks, because an empty one often means "any".
-func trimValue(text string) string {
-	if trimmed := setting.Trim(text); trimmed != "" {
-		return trimmed
+// refuseCR fails for the CR that a script or a list with Windows line endings leaves at the end of an argument.
+func refuseCR(args []string) error {
+	for _, arg := range args {
+		if arg == "--" {
+			break
+		}
+		if strings.HasSuffix(arg, "\r") {
+			return usage(`the argument %q ends in a carriage return: save the script or list with LF line endings, `+
+				`or put "--" before a key that has one`, arg)
+		}
 	}
-	return text
-}
-
-// withoutLineEnd removes the CR of a script with Windows line endings where it is not part of a value or a key: after a
-// flag without a value, or as an argument of its own.
-func withoutLineEnd(args []string) []string {
-	if len(args) == 0 || slices.Contains(args, "--") {
-		return args
-	}
-	rest, last := args[:len(args)-1:len(args)-1], args[len(args)-1]
-	switch {
-	case last == "\r":
-		return rest
-	case strings.HasPrefix(last, "-") && !strings.Contains(last, "="):
-		return append(rest, strings.TrimSuffix(last, "\r"))
-	}
-	return args
+	return nil
 }

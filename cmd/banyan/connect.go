@@ -150,7 +150,6 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	if err := k.check(); err != nil {
 		return err
 	}
-	k.cookieFile, k.tls = setting.Clean(k.cookieFile), setting.Clean(k.tls)
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil)) // the error says what went wrong
 	host := "127.0.0.1"
 	cfg := dist.Config{CookieFile: k.cookieFile, CookieGroup: k.cookieGroup, NoListen: true, Names: &dist.EPMD{Port: k.epmdPort}}

@@ -3,9 +3,8 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,43 +23,30 @@ func TestConnectionSettingsAsTyped(t *testing.T) {
 	}
 }
 
-func TestFlagsIgnoreBlanks(t *testing.T) {
-	samples := map[string]string{"bool": "true", "duration": "1m30s"}
-	var check func(c *cobra.Command)
-	check = func(c *cobra.Command) {
-		for _, f := range visited(c.LocalFlags().VisitAll) {
-			want := cmp.Or(samples[f.Value.Type()], "7")
-			typed := " " + want + " \r"
-			if slices.Contains(verbatimFlags, f.Name) {
-				want = typed
-			}
-			if f.Value.Type() == "time" {
-				continue // backupset.ParseTime trims
-			}
-			if err := f.Value.Set(typed); err != nil || f.Value.String() != want {
-				t.Errorf("%s --%s: got %q, %v; want %q", c.CommandPath(), f.Name, f.Value, err, want)
-			}
+func TestBlanksAroundFlagValuesAreRefused(t *testing.T) {
+	for _, args := range [][]string{
+		{"ps", "--cookie-file", "cookie "},
+		{"workflow", "ls", "--status= failed"},
+		{"entity", "restore", "cart", "--from", "backup", "--keys", "keys\t"},
+	} {
+		c := root()
+		c.SetArgs(args)
+		if err := c.Execute(); !strings.Contains(fmt.Sprint(err), "remove the white space") || exitCode(err) != exitUsage {
+			t.Errorf("%q: %v", args, err)
 		}
-		for _, sub := range c.Commands() {
-			check(sub)
-		}
-	}
-	check(root())
-	if got := trimValue(" "); got != " " {
-		t.Errorf("a blank value became %q", got)
 	}
 }
 
-func TestWithoutLineEnd(t *testing.T) {
-	for _, c := range []struct{ args, want []string }{
-		{nil, nil},
-		{[]string{"ps", "--json\r"}, []string{"ps", "--json"}},
-		{[]string{"ps", "\r"}, []string{"ps"}},
-		{[]string{"delete", "cart/a\r"}, []string{"delete", "cart/a\r"}},
-		{[]string{"restore", "--", "-a\r"}, []string{"restore", "--", "-a\r"}},
+func TestCarriageReturnIsRefused(t *testing.T) {
+	for line, refused := range map[string]bool{
+		"ps --json":           false,
+		"ps --json\r":         true,
+		"ps \r":               true,
+		"delete a\r b":        true,
+		"restore cart -- a\r": false,
 	} {
-		if got := withoutLineEnd(c.args); !slices.Equal(got, c.want) {
-			t.Errorf("%q: got %q", c.args, got)
+		if err := refuseCR(strings.Split(line, " ")); (err != nil) != refused {
+			t.Errorf("%q: %v", line, err)
 		}
 	}
 }

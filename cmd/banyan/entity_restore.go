@@ -49,11 +49,7 @@ idempotency key, or by a reminder. For each key, standard error says what differ
 		Example: `  banyan entity restore cart --from /var/backups/shop --before 1h --prefix user- --dry-run --node a@127.0.0.1
   banyan entity restore cart --from shop.backup user-42 user-43 --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			kind, from := args[0], trimValue(from) // other commands take a key in --from
-			var keys []listedKey
-			for _, key := range args[1:] {
-				keys = append(keys, listedKey{key: key})
-			}
+			kind, keys := args[0], args[1:]
 			selectors := slices.DeleteFunc([]bool{len(keys) > 0, keyFile != "", prefix != "", all}, func(set bool) bool { return !set })
 			switch {
 			case from == "":
@@ -75,11 +71,12 @@ idempotency key, or by a reminder. For each key, standard error says what differ
 				x := restorer{client: client, options: options, out: c.OutOrStdout(), named: prefix == "" && !all}
 				joined := joinKeys(s.entities(c, from, kind, hasPrefix(prefix)), client.keys(ctx, prefix, 0))
 				if x.named {
-					selected, err := selectKeys(ctx, client, keys)
-					if err != nil {
-						return err
+					keys = slices.Compact(slices.Sorted(slices.Values(keys)))
+					isNamed := func(key string) bool {
+						_, found := slices.BinarySearch(keys, key)
+						return found
 					}
-					joined = selected.join(s.entities(c, from, kind, selected.match))
+					joined = joinKeys(s.entities(c, from, kind, isNamed), withoutErrors(keys))
 				}
 				resume, err := x.pauseReminders(ctx, kind)
 				if err != nil {

@@ -81,7 +81,8 @@ func TestKeyFileWithBlanks(t *testing.T) {
 		n.overwrite("wallet", key, `{"Owner":"bob"}`)
 	}
 	n.entity(nil, 0, "", "delete", "wallet/d ")
-	lines := "a  \r\n\ta\r\nb \r\nc \r\nd \r\n e\r\n"
+	n.entity(strings.NewReader("a\nb \n"), exitUsage, `line 2: white space around the key "b "`, "restore", "wallet", "--from", file, "--keys", "-")
+	lines := strings.Join([]string{`a`, `"a" `, `"b "`, `"c "`, `"d "`, `" e"`, ``}, "\r\n")
 	keys := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(keys, []byte(lines), 0o600); err != nil {
 		t.Fatal(err)
@@ -93,8 +94,8 @@ changed         "b "
 only-in-backup  "d "
 dry run: would restore 4, unchanged 0, not in backup 1, failed 0
 `
-	for _, from := range []string{file + " ", "-"} {
-		got, _ := n.entity(bytes.NewReader(backup), exitNotFound, "", "restore", "wallet", "--from", from, "--keys", keys+" ", "--dry-run")
+	for _, from := range []string{file, "-"} {
+		got, _ := n.entity(bytes.NewReader(backup), exitNotFound, "", "restore", "wallet", "--from", from, "--keys", keys, "--dry-run")
 		if got != want {
 			t.Errorf("--from %q: got\n%s", from, got)
 		}
@@ -164,12 +165,11 @@ func TestParseKeys(t *testing.T) {
 		for _, key := range want {
 			plain, asJSON = plain+keyLine(key)+end, asJSON+string(keyJSON(key))+end
 		}
-		same := func(k listedKey, key string) bool { return k == listedKey{key: key} }
-		if got, err := parseKeys(plain + asJSON); err != nil || !slices.EqualFunc(got, slices.Concat(want, want), same) {
+		if got, err := parseKeys(plain + asJSON); err != nil || !slices.Equal(got, slices.Concat(want, want)) {
 			t.Errorf("got %q, %v", got, err)
 		}
 	}
-	for _, line := range []string{`"a",`, "\xe9"} {
+	for _, line := range []string{`"a",`, "\xe9", "a ", "\ta", "a\u00a0"} {
 		if _, err := parseKeys("ok\n" + line); err == nil || !strings.Contains(err.Error(), "line 2") {
 			t.Errorf("%q: %v", line, err)
 		}

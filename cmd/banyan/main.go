@@ -15,9 +15,10 @@ import (
 
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	c := root()
-	c.SetArgs(withoutLineEnd(os.Args[1:]))
-	err := c.ExecuteContext(ctx)
+	err := refuseCR(os.Args[1:])
+	if err == nil {
+		err = root().ExecuteContext(ctx)
+	}
 	cancel()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "banyan:", printableLines(strings.TrimPrefix(err.Error(), "banyan: ")))
@@ -37,6 +38,6 @@ func root() *cobra.Command {
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)
-	ignoreBlanks(c)
+	c.PersistentPreRunE = refuseBlanks
 	return strict(c)
 }
