@@ -31,6 +31,7 @@ type Config struct {
 	// with a random cookie.
 	CookieFile string
 	// CookieGroup lets the group of the files read them too (mode 0440), as Kubernetes mounts a secret for fsGroup.
+	// It also applies to the private keys of TLS.
 	CookieGroup bool
 	// OtherCookie is one more cookie that callers may have, so that the cookie of a cluster can be changed while it runs:
 	// give all nodes the new one as OtherCookie, one after the other; then the new one as Cookie and the old one as

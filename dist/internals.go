@@ -18,7 +18,13 @@ type grant = friend.Grant[internals]
 func (internals) Visible(t *Transport) bool { return t.cfg.Visible }
 
 // TLSProblem returns why peers would refuse the node's next connection, now or after a restart.
-func (internals) TLSProblem(t *Transport) error { return t.keys.problem(time.Now()) }
+func (internals) TLSProblem(t *Transport) error {
+	if err := t.keys.problem(time.Now()); err != nil {
+		return err
+	}
+	// A renewed key that others can read stays in use, since the previous one will expire. But it prevents a restart.
+	return t.keys.checkPrivate(t.cfg.CookieGroup)
+}
 
 // TLSCertificates returns, in DER, the chain with which the node accepts connections, and the authorities with which it
 // verifies the nodes that it dials. Do not modify them.

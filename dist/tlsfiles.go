@@ -171,13 +171,22 @@ func (k *keyring) read() (_ *credentials, err error) {
 	return c, nil
 }
 
-// warnOfExposedKeys applies the cookie's permission check to the private keys.
-func (k *keyring) warnOfExposedKeys(group bool) {
+// checkPrivate applies the cookie's permission check to the private keys. k may be nil.
+func (k *keyring) checkPrivate(group bool) error {
+	if k == nil {
+		return nil
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, file := range k.keyFiles {
-		setting.WarnIfExposed(k.log, file, group)
+		if file == "" { // a side without a certificate
+			continue
+		}
+		if err := setting.CheckPrivate(file, group); err != nil {
+			return fmt.Errorf("%w: the key %s: %w", ErrTLS, file, err)
+		}
 	}
+	return nil
 }
 
 func stampOf(name string) stamp {

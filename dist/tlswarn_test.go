@@ -3,11 +3,13 @@
 package dist
 
 import (
+	"errors"
 	"log/slog"
 	"os"
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -24,26 +26,40 @@ func TestFirstToExpire(t *testing.T) {
 	}
 }
 
-func TestExposedKeyIsLogged(t *testing.T) {
+func TestExposedKeyIsRefused(t *testing.T) {
 	needs.FileModes(t)
-	cfg := newAuthority(t).good(t, "a", "h")
-	var logged strings.Builder
-	k, err := newKeyring(*cfg, "", slog.New(slog.NewTextHandler(&logged, nil)))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct {
-		mode     os.FileMode
-		group    bool
-		warnings int
-	}{{0o600, false, 0}, {0o440, true, 0}, {0o440, false, 1}, {0o644, true, 1}, {0o660, true, 1}} {
-		if err := os.Chmod(cfg.KeyFile, c.mode); err != nil {
+	cfg := newAuthority(t).good(t, "a", "127.0.0.1")
+	chmod := func(mode os.FileMode) {
+		if err := os.Chmod(cfg.KeyFile, mode); err != nil {
 			t.Fatal(err)
 		}
-		logged.Reset()
-		k.warnOfExposedKeys(c.group)
-		if strings.Count(logged.String(), cfg.KeyFile) != c.warnings {
-			t.Errorf("%+v: %s", c, &logged)
+	}
+	for _, c := range []struct {
+		mode   os.FileMode
+		group  bool
+		remedy string
+	}{{0o600, false, ""}, {0o440, true, ""}, {0o440, false, "-cookie-group"}, {0o644, true, "chmod 400"}, {0o660, true, "chmod 400"}} {
+		chmod(c.mode)
+		transport := New(Config{Cookie: "a-secret-of-this-test", CookieGroup: c.group, NoListen: true, TLS: cfg})
+		node, err := banyan.Start("a@127.0.0.1", banyan.WithTransport(transport))
+		if c.remedy != "" {
+			if !errors.Is(err, ErrTLS) || !strings.Contains(err.Error(), cfg.KeyFile) || !strings.Contains(err.Error(), c.remedy) {
+				t.Errorf("%+v: %v", c, err)
+			}
+			continue
+		}
+		if err != nil {
+			t.Fatalf("%+v: %v", c, err)
+		}
+		if err := (internals{}).TLSProblem(transport); err != nil {
+			t.Errorf("%+v: %v", c, err)
+		}
+		chmod(0o644)
+		if (internals{}).TLSProblem(transport) == nil {
+			t.Errorf("%+v: a key that prevents a restart is not reported", c)
+		}
+		if err := node.Stop(t.Context()); err != nil {
+			t.Error(err)
 		}
 	}
 }

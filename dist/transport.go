@@ -129,7 +129,9 @@ func (t *Transport) start(ctx context.Context, port port) error {
 		if keys, err = newKeyring(*t.cfg.TLS, host, port.Logger()); err != nil {
 			return err
 		}
-		keys.warnOfExposedKeys(t.cfg.CookieGroup)
+		if err := keys.checkPrivate(t.cfg.CookieGroup); err != nil {
+			return err
+		}
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

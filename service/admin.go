@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/proxy"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
@@ -58,6 +59,9 @@ func (c *config) users() ([]observer.User, error) {
 		return nil, nil
 	}
 	users, err := readUsers(c.adminAuth)
+	if err == nil {
+		err = setting.CheckPrivate(c.adminAuth, c.cookieGroup)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("-admin-auth %s: %w", c.adminAuth, err)
 	}

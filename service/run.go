@@ -26,7 +26,6 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/servicehook"
-	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
@@ -72,7 +71,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.stats.Name, s.stats.Shed = name, &s.admission.Refused
 	nodelocal.Set(s.Node, &s.stats)
 	defer nodelocal.Set[*servicehook.Stats](s.Node, nil)
-	setting.WarnIfExposed(logqueue.Of(s.Node), c.adminAuth, c.cookieGroup)
 	s.alarms.Start(s.Node, monitor, &s.stats, s.ready.Load) // before the join, which an expired certificate blocks
 
 	s.connections = admission.NewConnections(c.maxConnections, admission.OpenFiles())

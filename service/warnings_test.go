@@ -58,18 +58,24 @@ func TestWarningsOfABadRelease(t *testing.T) {
 	})
 }
 
-func TestExposedUsersFileIsLogged(t *testing.T) {
+func TestExposedUsersFileIsRefused(t *testing.T) {
 	needs.FileModes(t)
-	t.Parallel()
 	users := writeFile(t, "ann operator 0123456789abcdef")
-	if err := os.Chmod(users, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	n := startNode(t, parts{}, "-data", t.TempDir(), "-cookie-file", writeFile(t, "a-secret-of-this-test"),
-		"-port", portOf(free(t)), "-http", free(t), "-admin-auth", users)
-	n.ready()
-	if log := n.log.String(); !strings.Contains(log, "credential file is accessible") || !strings.Contains(log, users) {
-		t.Error(log)
+	for _, c := range []struct {
+		mode          os.FileMode
+		group, remedy string
+	}{{0o600, "false", ""}, {0o440, "true", ""}, {0o440, "false", "-cookie-group"}, {0o644, "true", "chmod 400"}} {
+		if err := os.Chmod(users, c.mode); err != nil {
+			t.Fatal(err)
+		}
+		config, err := readSettings(nil, "-admin-auth", users, "-cookie-group="+c.group)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = config.users()
+		if (err == nil) != (c.remedy == "") || !strings.Contains(fmt.Sprint(err), c.remedy) {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }
 

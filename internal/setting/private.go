@@ -5,7 +5,6 @@ package setting
 import (
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"runtime"
 )
@@ -15,19 +14,20 @@ func Private(mode fs.FileMode, group bool) bool {
 	return runtime.GOOS == "windows" || mode&0o037 == 0 && (group || mode&0o040 == 0)
 }
 
-// WarnIfExposed logs a credential file that is not Private. That is not an error, because earlier releases start with
-// such a file.
-func WarnIfExposed(log *slog.Logger, path string, group bool) {
+// CheckPrivate fails for a credential file that is not Private. The caller names the file.
+func CheckPrivate(path string, group bool) error {
 	info, err := os.Stat(path)
-	if err != nil || Private(info.Mode(), group) { // the reader of the file reports the error
-		return
+	switch {
+	case err != nil:
+		return err
+	case !Private(info.Mode(), true):
+		return fmt.Errorf("the file can be read or written by others (mode %04o): chmod 400 it%s, and replace the secrets in it",
+			info.Mode().Perm(), ModeOnKubernetes)
+	case !Private(info.Mode(), group):
+		return fmt.Errorf("the file can be read by its group (mode %04o): "+
+			"chmod 400 it, or set -cookie-group (BANYAN_COOKIE_GROUP, dist.Config.CookieGroup)", info.Mode().Perm())
 	}
-	remedy := "chmod 400 it" + ModeOnKubernetes + ", and replace the secrets in it"
-	if Private(info.Mode(), true) {
-		remedy = "chmod 400 it, or set -cookie-group (dist.Config.CookieGroup)"
-	}
-	log.Warn("credential file is accessible to other users",
-		"file", path, "mode", fmt.Sprintf("%04o", info.Mode().Perm()), "remedy", remedy)
+	return nil
 }
 
 // ModeOnKubernetes follows the advice to run chmod, which a pod cannot do for the file of a secret.
