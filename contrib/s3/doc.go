@@ -28,11 +28,9 @@
 //  3. A web identity or container role.
 //  4. The role of the EC2 instance, unless AWS_EC2_METADATA_DISABLED is true.
 //
-// A profile can have access keys, a credential_process with arguments, or the settings of a current "aws sso login".
-// One that needs role_arn, source_profile, credential_source, web_identity_token_file or login_session makes every
-// request fail. Only AWS_WEB_IDENTITY_TOKEN_FILE overrides such a default profile, as in the AWS tools. To assume a
-// role, select a profile with "credential_process = aws configure export-credentials --profile ROLE". The region and
-// endpoint_url of a profile are not used.
+// The AWS SDK for Go reads the profile, which can have access keys, a credential_process, an SSO login or a role to
+// assume. Save its files as UTF-8 without a byte order mark. AWS_WEB_IDENTITY_TOKEN_FILE overrides a default profile
+// that has role_arn or login_session. The region and endpoint_url of a profile are not used for the bucket.
 //
 // A service needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload. The banyan
 // command needs the first two, and s3:PutObject for "backup retire".
@@ -42,7 +40,8 @@
 // The bucket must exist. Give it a lifecycle rule that aborts incomplete multipart uploads, which a node leaves when
 // it crashes. If the bucket keeps versions, expire those too: retention deletes only the current one.
 //
-// An upload buffers one part at a time, and has up to 10,000 parts of equal size. So by default, a compressed backup
-// can have 429 GiB. Raise part-size for more, or if the provider allows fewer parts. Lower it to use less memory.
-// The server checks the checksum of each part. An interrupted download resumes where it stopped.
+// An upload holds up to three parts in memory, and has up to 10,000 parts of equal size. So by default, a compressed
+// backup can have 429 GiB. Raise part-size for more, or if the provider allows fewer parts. Lower it to use less memory.
+// The server checks the checksum of each part. An interrupted download resumes where it stopped. A response that has
+// the status 200 but is incomplete, or is an error or the page of a proxy, is retried and then fails the operation.
 package s3

@@ -7,16 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"net/url"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
 // config is what a URL and the environment specify.
@@ -25,25 +24,42 @@ type config struct {
 	prefix     string // empty, or ends with a slash
 	endpoint   *url.URL
 	region     string
-	addressing minio.BucketLookupType
+	addressing string // "path", "virtual", or empty
 	timeout    time.Duration
 	attempts   int
-	partSize   int
+	partSize   int64
 }
+
+const amazonHost = "s3.amazonaws.com"
+
+var (
+	bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{1,61}[A-Za-z0-9]$`)
+	// virtualHost matches the endpoints of Amazon, Google and Alibaba, and not a server that merely runs at Amazon.
+	virtualHost = regexp.MustCompile(`(^|\.)(s3([.-][\w.-]+)?\.amazonaws\.com(\.cn)?|storage\.googleapis\.com|aliyuncs\.com)$`)
+)
+
+func (c config) pathStyle() bool {
+	if c.addressing != "" {
+		return c.addressing == "path"
+	}
+	host := c.endpoint.Hostname()
+	return !virtualHost.MatchString(host) || strings.Contains(host, ".elb.")
+}
+
+func regionFromEnv() string { return cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")) }
 
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
 // parse never repeats a value in an error, because it may be a misplaced secret.
 func parse(location string) (config, error) {
-	c := config{region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")), timeout: 30 * time.Second, attempts: 6,
-		partSize: defaultPartSize}
+	c := config{region: regionFromEnv(), timeout: 30 * time.Second, attempts: 6, partSize: defaultPartSize}
 	u, err := url.Parse(strings.TrimSpace(location))
 	switch {
 	case err != nil || u.Scheme != "s3" || u.Host == "" || u.Fragment != "":
 		return c, errors.New("invalid URL: want s3://BUCKET/PREFIX")
 	case u.User != nil:
 		return c, errors.New("the URL contains credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
-	case u.Port() != "" || s3utils.CheckValidBucketName(u.Host) != nil:
+	case u.Port() != "" || !bucketName.MatchString(u.Host) || net.ParseIP(u.Host) != nil:
 		return c, errors.New("invalid bucket name: want s3://BUCKET/PREFIX, with a server as ?endpoint=https://HOST:PORT")
 	case strings.Contains(u.Path, "&"):
 		return c, errors.New(`the prefix contains "&": options begin with "?"`)
@@ -63,7 +79,7 @@ func parse(location string) (config, error) {
 		}
 	}
 	if c.endpoint == nil {
-		err = c.set("endpoint", cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+		err = c.set("endpoint", cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://"+amazonHost))
 	}
 	return c, err
 }
@@ -82,12 +98,8 @@ func (c *config) set(name, value string) (err error) {
 			return errors.New(`invalid region: separate options with "&"`)
 		}
 	case "addressing":
-		switch value {
-		case "path":
-			c.addressing = minio.BucketLookupPath
-		case "virtual":
-			c.addressing = minio.BucketLookupDNS
-		default:
+		c.addressing = value
+		if value != "path" && value != "virtual" {
 			return errors.New(`invalid addressing: want "path" or "virtual"`)
 		}
 	case "timeout":
@@ -106,7 +118,7 @@ func (c *config) set(name, value string) (err error) {
 		if !ok || err != nil || n < minPartSize>>20 || n > maxPartSize>>20 {
 			return fmt.Errorf("invalid part-size: want %dMiB to %dMiB", minPartSize>>20, maxPartSize>>20)
 		}
-		c.partSize = n << 20
+		c.partSize = int64(n) << 20
 	default:
 		return fmt.Errorf("unknown option %q: want endpoint, region, addressing, timeout, attempts or part-size", name)
 	}

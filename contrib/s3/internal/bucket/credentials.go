@@ -4,95 +4,100 @@ package bucket
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
-	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
 	"strings"
 	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
-const credentialsRemedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or attach a role"
+// rereadKeys is how long keys without an expiry are cached. Other programs rotate them in the credentials file.
+const rereadKeys = time.Minute
 
-var errNoCredentials = errors.New("no credentials")
-
-// chain selects one source of credentials, and reports its failure. credentials.Chain would continue with another
-// identity, or send anonymous requests. The client serializes its calls.
-type chain struct {
-	current credentials.Provider
-	// usedProfile keeps a file that is being replaced, or has been removed, from changing the identity.
-	usedProfile bool
-}
-
-func (c *chain) IsExpired() bool { return c.current == nil || c.current.IsExpired() }
-
-func (c *chain) Retrieve() (credentials.Value, error) { return c.RetrieveWithCredContext(nil) }
-
-func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (v credentials.Value, _ error) {
-	c.current = nil
-	p, source, err := c.provider()
-	if err != nil {
-		return v, err
-	}
-	v, err = retrieve(p, cc)
-	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
-		err = errors.New("the access key or its secret is missing")
+// retrieveCredentials runs with the first request and not in Open, so that a service starts without credentials.
+func retrieveCredentials(ctx context.Context) (v aws.Credentials, _ error) {
+	provider, err := credentialsProvider(ctx)
+	if err == nil {
+		v, err = provider.Retrieve(ctx)
 	}
 	if err != nil {
-		return credentials.Value{}, fmt.Errorf("%w: %s: %w", errNoCredentials, source, err)
+		cause, _, _ := strings.Cut(err.Error(), " of process output: ") // the SDK quotes the secrets after this
+		return v, fmt.Errorf("no credentials: %s (set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, "+
+			"select an AWS_PROFILE, or attach a role)", cause)
 	}
-	c.current = p
+	if !v.CanExpire {
+		v.CanExpire, v.Expires = true, time.Now().Add(rereadKeys)
+	}
 	return v, nil
 }
 
-// retrieveTime bounds a credential_process, which the client library runs without a timeout.
-const retrieveTime = time.Minute
-
-// retrieve abandons a provider that hangs. Its goroutine ends with the process that it waits for.
-func retrieve(p credentials.Provider, cc *credentials.CredContext) (credentials.Value, error) {
-	type result struct {
-		value credentials.Value
-		err   error
-	}
-	done := make(chan result, 1)
-	go func() {
-		value, err := p.RetrieveWithCredContext(cc)
-		done <- result{value, err}
-	}()
-	select {
-	case r := <-done:
-		return r.value, r.err
-	case <-time.After(retrieveTime):
-		return credentials.Value{}, fmt.Errorf("no answer after %v", retrieveTime)
-	}
-}
-
-// provider returns the source that the environment selects, and the text that introduces its errors.
-func (c *chain) provider() (_ credentials.Provider, source string, _ error) {
+// credentialsProvider returns the SDK's provider. The SDK alone would pass over half a key, or a profile without
+// credentials, and continue with the identity of the machine.
+func credentialsProvider(ctx context.Context) (aws.CredentialsProvider, error) {
 	if id, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY"); id+secret != "" {
-		return &credentials.Static{Value: credentials.Value{AccessKeyID: id, SecretAccessKey: secret,
-			SessionToken: env("AWS_SESSION_TOKEN"), SignerType: credentials.SignatureV4}}, "the environment", nil
+		return credentials.NewStaticCredentialsProvider(id, secret, env("AWS_SESSION_TOKEN")), nil
 	}
 	named := cmp.Or(env("AWS_PROFILE"), env("AWS_DEFAULT_PROFILE"))
-	name := cmp.Or(named, "default")
-	source = fmt.Sprintf("AWS profile %q", name)
-	usable, err := checkProfile(name)
-	webIdentity, required := env("AWS_WEB_IDENTITY_TOKEN_FILE"), named != "" || c.usedProfile
+	config := []string{cmp.Or(env("AWS_CONFIG_FILE"), awsconfig.DefaultSharedConfigFilename())}
+	keys := []string{cmp.Or(env("AWS_SHARED_CREDENTIALS_FILE"), awsconfig.DefaultSharedCredentialsFilename())}
+	if err := errors.Join(checkEncoding(config[0]), checkEncoding(keys[0])); err != nil {
+		return nil, err
+	}
+	profile, err := awsconfig.LoadSharedConfigProfile(ctx, cmp.Or(named, "default"),
+		func(o *awsconfig.LoadSharedConfigOptions) { o.ConfigFiles, o.CredentialsFiles = config, keys })
+	missing := errors.As(err, new(awsconfig.SharedConfigProfileNotExistError))
+	hasLogin := profile.Credentials.HasKeys() || profile.SSOAccountID != ""
 	switch {
-	case usable:
-		c.usedProfile = true
-		return &credentials.FileAWSCredentials{Profile: name}, source, nil
-	case webIdentity != "" && !required: // the AWS tools would not consult the default profile either
-	case err != nil:
-		return nil, "", fmt.Errorf("%w: %s: %w", errNoCredentials, source, err)
-	case required:
-		return nil, "", fmt.Errorf("%w: %s does not exist, or has no credentials", errNoCredentials, source)
+	case err != nil && !missing:
+		return nil, err
+	case profile.RoleARN != "" || profile.LoginSession != "":
+		// Unless the profile is named, the SDK prefers AWS_WEB_IDENTITY_TOKEN_FILE.
+	case !hasLogin && profile.CredentialProcess != "" && !hasShell():
+		return withoutShell(strings.Fields(profile.CredentialProcess)), nil
+	case hasLogin || profile.CredentialProcess != "":
+		named = profile.Profile
+	case named != "":
+		return nil, fmt.Errorf("AWS profile %q does not exist, or has no credentials", named)
 	}
-	// With one of these, IAM does not use the instance metadata.
-	role := webIdentity + env("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI") + env("AWS_CONTAINER_CREDENTIALS_FULL_URI")
-	if role == "" && strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {
-		return nil, "", fmt.Errorf("%w: %s", errNoCredentials, credentialsRemedy)
+	metadata := imds.ClientDefaultEnableState
+	if strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {
+		metadata = imds.ClientDisabled
 	}
-	return &credentials.IAM{Client: &http.Client{Timeout: 5 * time.Second}}, credentialsRemedy, nil
+	c, err := awsconfig.LoadDefaultConfig(ctx, awsconfig.WithSharedConfigProfile(named),
+		awsconfig.WithSharedConfigFiles(config), awsconfig.WithSharedCredentialsFiles(keys),
+		awsconfig.WithRegion(regionFromEnv()), awsconfig.WithDefaultRegion(defaultRegion),
+		awsconfig.WithEC2IMDSClientEnableState(metadata))
+	return c.Credentials, err
+}
+
+// checkEncoding refuses a shared file with a byte order mark, because the SDK would silently skip its first section.
+func checkEncoding(file string) error {
+	raw, _ := os.ReadFile(file) // it need not exist, and in a container HOME is often another user's
+	if text, err := textfile.Decode(raw); err != nil || text != string(raw) {
+		return fmt.Errorf("%s: save the file as UTF-8 without a byte order mark", file)
+	}
+	return nil
+}
+
+// hasShell reports whether the SDK can run a credential_process. The image of a generated service has no shell.
+func hasShell() bool {
+	_, err := exec.LookPath("sh")
+	return err == nil || runtime.GOOS == "windows"
+}
+
+func withoutShell(command []string) aws.CredentialsProvider {
+	return processcreds.NewProviderCommand(processcreds.NewCommandBuilderFunc(func(ctx context.Context) (*exec.Cmd, error) {
+		return exec.CommandContext(ctx, command[0], command[1:]...), nil
+	}))
 }

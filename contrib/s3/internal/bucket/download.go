@@ -9,12 +9,14 @@ import (
 	"io"
 	"strings"
 
-	"github.com/minio/minio-go/v7"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 var errChanged = errors.New("cannot resume the download: the object was replaced, or the server does not support ranges")
 
-// download reads an object, and requests the rest of it after an error. Close may interrupt Read.
+// download reads an object, and requests the rest of it after an error, which the SDK does not. Close may interrupt
+// Read.
 type download struct {
 	store  *store
 	name   string
@@ -29,7 +31,7 @@ type download struct {
 func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	d := &download{store: s, name: name}
 	d.ctx, d.cancel = context.WithCancel(ctx)
-	if err := s.retry(d.ctx, d.request); err != nil {
+	if err := d.request(); err != nil {
 		d.cancel()
 		return nil, s.explain("get", name, err)
 	}
@@ -37,44 +39,45 @@ func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 }
 
 func (d *download) request() error {
-	var options minio.GetObjectOptions
-	if d.offset > 0 {
-		options.Set("Range", fmt.Sprintf("bytes=%d-", d.offset))
-	}
-	body, info, header, err := d.store.client.GetObject(d.ctx, d.store.bucket, d.store.prefix+d.name, options)
+	client, err := d.store.client(d.ctx)
 	if err != nil {
 		return err
 	}
-	if d.offset > 0 && (info.ETag != d.etag || !strings.HasPrefix(header.Get("Content-Range"), fmt.Sprintf("bytes %d-", d.offset))) {
-		return errors.Join(errChanged, body.Close())
+	input := &s3.GetObjectInput{Bucket: &d.store.bucket, Key: new(d.store.prefix + d.name)}
+	if d.offset > 0 {
+		input.Range = new(fmt.Sprintf("bytes=%d-", d.offset))
 	}
-	d.body, d.etag = body, info.ETag
+	object, err := client.GetObject(d.ctx, input)
+	if err != nil {
+		return err
+	}
+	etag := aws.ToString(object.ETag)
+	continues := strings.HasPrefix(aws.ToString(object.ContentRange), fmt.Sprintf("bytes %d-", d.offset))
+	if d.offset > 0 && (etag != d.etag || !continues) {
+		return errors.Join(errChanged, object.Body.Close())
+	}
+	d.body, d.etag = object.Body, etag
 	return nil
 }
 
-func (d *download) Read(p []byte) (n int, eof error) {
-	err := d.store.retry(d.ctx, func() (err error) {
+func (d *download) Read(p []byte) (int, error) {
+	for attempt := 1; ; attempt++ {
 		if d.body == nil {
 			if err := d.request(); err != nil {
-				return err
+				return 0, d.store.explain("get", d.name, err)
 			}
 		}
-		n, err = d.body.Read(p)
-		switch {
-		case err == io.EOF:
-			eof = err
-		case err != nil:
-			_ = d.body.Close() // it has failed already
-			n, d.body = 0, nil
-			return err
+		n, err := d.body.Read(p)
+		if err == nil || err == io.EOF {
+			d.offset += int64(n)
+			return n, err
 		}
-		d.offset += int64(n)
-		return nil
-	})
-	if err != nil {
-		return 0, d.store.explain("get", d.name, err)
+		_ = d.body.Close() // it has failed already
+		d.body = nil
+		if attempt == d.store.attempts {
+			return 0, d.store.explain("get", d.name, err)
+		}
 	}
-	return n, eof
 }
 
 func (d *download) Close() error {

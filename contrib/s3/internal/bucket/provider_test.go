@@ -51,7 +51,7 @@ func TestUploadSurvivesProviderErrors(t *testing.T) {
 
 // r2 opens a store with tiny parts. As Cloudflare R2 does, its server completes an upload only if all parts but the
 // last have the same size, and the last is not larger.
-func r2(t *testing.T, partSize int) *store {
+func r2(t *testing.T, partSize int64) *store {
 	var mu sync.Mutex
 	var sizes []int64
 	s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
@@ -92,7 +92,7 @@ func TestLargestUpload(t *testing.T) {
 
 func TestDefaultPartSizeAllowsDocumentedLimit(t *testing.T) {
 	c, err := parse("s3://bucket?endpoint=http://127.0.0.1")
-	if limit := int64(c.partSize) * maxParts >> 30; err != nil || limit != 429 {
+	if limit := c.partSize * maxParts >> 30; err != nil || limit != 429 {
 		t.Errorf("the limit is %d GiB: %v", limit, err)
 	}
 }

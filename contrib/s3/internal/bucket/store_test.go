@@ -22,7 +22,15 @@ import (
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
 )
 
-func TestMain(m *testing.M) { s3test.Main(m) }
+// TestMain sends every request for another host than this one to a proxy that refuses it.
+func TestMain(m *testing.M) {
+	proxy := httptest.NewServer(http.NotFoundHandler())
+	defer proxy.Close()
+	os.Setenv("HTTP_PROXY", proxy.URL)
+	os.Setenv("HTTPS_PROXY", proxy.URL)
+	os.Setenv("NO_PROXY", "localhost")
+	s3test.Main(m)
+}
 
 const partSize = 5 << 20
 
@@ -193,7 +201,7 @@ func TestStalledRequestTimesOut(t *testing.T) {
 	t.Parallel()
 	s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
 		if r.Method == "GET" { // stalls in the body
-			w.Header().Set("Last-Modified", "Mon, 02 Jan 2006 15:04:05 GMT")
+			w.Header().Set("ETag", `"1"`)
 			w.(http.Flusher).Flush()
 		}
 		<-t.Context().Done()
@@ -221,14 +229,6 @@ func TestErrorsNameTheRemedy(t *testing.T) {
 	t.Setenv("AWS_CA_BUNDLE", os.DevNull)
 	_, err := Open(url)
 	wantError(t, err, "no PEM certificates")
-}
-
-func TestMetadataCanBeDisabled(t *testing.T) {
-	t.Setenv("AWS_ACCESS_KEY_ID", "")
-	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	if p, _, err := new(chain).provider(); !errors.Is(err, errNoCredentials) {
-		t.Errorf("got %#v, %v; want no provider", p, err)
-	}
 }
 
 func TestInvalidURLs(t *testing.T) {

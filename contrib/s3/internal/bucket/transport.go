@@ -9,8 +9,9 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 // newTransport returns an HTTP/1.1 transport whose requests fail when they transfer nothing for the given time.
@@ -24,7 +25,7 @@ func newTransport(timeout time.Duration) (*http.Transport, error) {
 		return stallConn{conn, timeout}, nil
 	}
 	if file := env("AWS_CA_BUNDLE"); file != "" {
-		pem, err := os.ReadFile(file)
+		pem, err := textfile.ReadPEM(file)
 		if err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}

@@ -15,10 +15,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 var realServer = flag.String("s3", "", "the loopback `URL` of an S3 server to use instead of gofakes3")
@@ -38,6 +38,13 @@ func Main(m *testing.M) {
 	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	os.Setenv("AWS_ENDPOINT_URL", "invalid") // a URL without an endpoint is refused, and cannot reach Amazon
+	// The SDK does not apply that variable to the services that issue credentials.
+	refuser := httptest.NewServer(http.NotFoundHandler())
+	defer refuser.Close()
+	for _, service := range []string{"STS", "SSO", "SSO_OIDC", "SIGNIN"} {
+		os.Setenv("AWS_ENDPOINT_URL_"+service, refuser.URL)
+	}
+	os.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", refuser.URL)
 	m.Run()
 }
 
@@ -99,9 +106,8 @@ func createReal(t *testing.T, address, name string) (http.HandlerFunc, error) {
 	if err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
 		return nil, fmt.Errorf("-s3 %s: want a URL such as http://127.0.0.1:9000", address)
 	}
-	client, err := minio.New(u.Host, &minio.Options{Creds: credentials.NewStaticV4(key, key, "")})
-	if err != nil {
-		return nil, err
-	}
-	return httputil.NewSingleHostReverseProxy(u).ServeHTTP, client.MakeBucket(t.Context(), name, minio.MakeBucketOptions{})
+	client := s3.New(s3.Options{BaseEndpoint: &address, Region: "us-east-1", UsePathStyle: true,
+		Credentials: credentials.NewStaticCredentialsProvider(key, key, "")})
+	_, err = client.CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &name})
+	return httputil.NewSingleHostReverseProxy(u).ServeHTTP, err
 }
