@@ -145,13 +145,12 @@ func (t *remoteTable) down(n *Node, peer Peer) {
 	l.mu.Unlock()
 	wakeRoom(behind)
 	l.greeting.settle()
-	loss := n.lossOf(l.name)
 	for ref, pr := range calls {
 		t.calls.Delete(ref)
-		pr.fail(&ProcessError{Reason: loss, Delivered: true}) // nobody knows, so it may have been
+		pr.fail(&ProcessError{Reason: ErrNoConnection, Delivered: true}) // nobody knows, so it may have been
 	}
 	for _, s := range spawns {
-		s.report(PID{}, loss)
+		s.report(PID{}, n.lossOf(l.name))
 	}
 	for e := range links {
 		if p := n.procs.get(e.here); p != nil {
@@ -265,6 +264,9 @@ func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int
 			s.Body.Timeout = l.n.timeLeft(until)
 		}
 		err := l.trySend(s)
+		if err == ErrNoConnection {
+			return l.n.lossOf(l.name)
+		}
 		if err != ErrLinkFull || !s.MayWait {
 			return err
 		}

@@ -325,7 +325,7 @@ func (l *remoteNode) addSpawn(s *spawning) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.gone {
-		return ErrNoConnection
+		return l.n.lossOf(l.name)
 	}
 	l.spawns[s.ref] = s
 	return nil
