@@ -132,9 +132,6 @@ func (c *Catalog) Successors(database string) []string {
 	return append([]string(nil), line[1:]...)
 }
 
-// Labeled reports whether a full backup has a label.
-func (c *Catalog) Labeled(p Point) bool { return c.labeled[p.slot()] != "" }
-
 // Database returns the database of a name, or nil if it has no points.
 func (c *Catalog) Database(name string) *Database {
 	if i := slices.IndexFunc(c.Databases, func(d *Database) bool { return d.Name == name }); i >= 0 {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/backup"
-	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
@@ -22,60 +21,24 @@ import (
 //     and deletes those of a database that an operator has retired in its favor.
 //   - Before each full backup, a node commits the time as a claim, and then writes a label. So a label that is later
 //     than the claim is from a twin: a copy that has the same name, as when its disks were cloned.
-//   - Older builds write no labels. A new backup without one is from a twin if no node here runs such a build.
 //   - A database that finds a twin takes a new name. It may be the original, so the alarm needs an operator.
 
 const (
 	foreignBackups   sysmon.Kind = "backups of another database"
 	twoBackupWriters sysmon.Kind = "two databases write backups"
-
-	// clockMargin is more than the clocks of two healthy nodes differ.
-	clockMargin = 10 * time.Second
-	// olderBuildPause is how long a node of an older build explains backups without labels, before it is asked again.
-	olderBuildPause = time.Hour
 )
 
 // backupCluster is what a schedule needs of its cluster.
 type backupCluster interface {
 	// updateIdentity applies change in a transaction, and returns the result. change may run several times.
 	updateIdentity(ctx context.Context, change func(*dbhook.BackupIdentity)) (dbhook.BackupIdentity, error)
-	// incarnations returns a list that changes when a node starts or stops.
-	incarnations() []nodeIncarnation
-	// allLabel reports whether all running nodes have confirmed that they label their backups.
-	allLabel(ctx context.Context) bool
-}
-
-type nodeIncarnation struct {
-	instance uint64
-	running  bool
 }
 
 // serviceCluster is the backupCluster of a running service.
-type serviceCluster struct {
-	cluster *cluster.Cluster
-	db      *db.DB
-}
-
-func isRunning(m cluster.Member) bool { return m.State != cluster.Left && m.State != cluster.Down }
+type serviceCluster struct{ db *db.DB }
 
 func (s serviceCluster) updateIdentity(ctx context.Context, change func(*dbhook.BackupIdentity)) (dbhook.BackupIdentity, error) {
 	return dbHooks.UpdateBackupIdentity(ctx, s.db, change)
-}
-
-func (s serviceCluster) incarnations() (list []nodeIncarnation) {
-	for m := range s.cluster.Members() {
-		list = append(list, nodeIncarnation{m.Instance, isRunning(m)})
-	}
-	return list
-}
-
-func (s serviceCluster) allLabel(ctx context.Context) bool {
-	for m := range s.cluster.Members() {
-		if isRunning(m) && !dbHooks.LabelsBackups(s.cluster.Node().Context(ctx), m.Name) {
-			return false
-		}
-	}
-	return true
 }
 
 // updateIdentity applies a change, which may be nil, and names a database that has no name yet.
@@ -106,9 +69,6 @@ func (b *backupSchedule) survey(ctx context.Context, after string) ([]backup.Obj
 			return nil, nil, err
 		}
 	}
-	if nodes := b.cluster.incarnations(); !slices.Equal(nodes, b.nodes) {
-		b.nodes, b.labelsSince = nodes, b.now().Add(clockMargin)
-	}
 	if b.shared.Load() != nil { // the alarm lasts until all are gone
 		after = ""
 	}
@@ -117,7 +77,7 @@ func (b *backupSchedule) survey(ctx context.Context, after string) ([]backup.Obj
 		return nil, nil, err
 	}
 	catalog := b.catalog(b.identity, objects)
-	if len(b.others(catalog)) > 0 || unclaimedLabel(catalog, b.identity) != "" || b.unlabeledPoint(catalog, b.identity) != "" {
+	if len(b.others(catalog)) > 0 || unclaimedLabel(catalog, b.identity) != "" {
 		if after != "" { // an older object may explain them
 			return b.survey(ctx, "")
 		}
@@ -161,33 +121,12 @@ func unclaimedLabel(c *backupset.Catalog, id dbhook.BackupIdentity) string {
 	return ""
 }
 
-// unlabeledPoint returns the name of a point that an older build has written since labelsSince, or "".
-func (b *backupSchedule) unlabeledPoint(c *backupset.Catalog, id dbhook.BackupIdentity) string {
-	unlabeled := map[string]bool{}
-	for _, p := range c.PointsOf(id.Database) {
-		if p.Since == 0 {
-			unlabeled[chainOf(p)] = !c.Labeled(p) && !p.Time.Equal(id.Claimed) // else somebody has deleted the label
-		}
-		isNew := p.Time.After(b.labelsSince) && p.Time.After(id.Claimed) && !b.isFuture(p)
-		if isNew && unlabeled[chainOf(p)] {
-			return p.Name()
-		}
-	}
-	return ""
-}
-
 // leaveTwin reads the identity again, and takes a new name if the catalog shows a twin. The catalog must have been
 // listed before, so that the identity has the claims of all its labels that other nodes have written.
 func (b *backupSchedule) leaveTwin(ctx context.Context, c *backupset.Catalog) error {
-	if b.unlabeledPoint(c, b.identity) != "" && !b.cluster.allLabel(ctx) {
-		b.labelsSince = b.now().Add(olderBuildPause)
-	}
-	known, evidence := b.identity.Database, ""
+	evidence := ""
 	err := b.updateIdentity(ctx, func(id *dbhook.BackupIdentity) {
 		evidence = unclaimedLabel(c, *id)
-		if evidence == "" && id.Database == known { // otherwise the nodes have not been asked
-			evidence = b.unlabeledPoint(c, *id)
-		}
 		if evidence != "" {
 			*id = dbhook.BackupIdentity{Database: backupset.RandomName(), Parent: id.Database}
 		}

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,10 +24,8 @@ import (
 
 // fakeCluster is a backupCluster without a database.
 type fakeCluster struct {
-	mu         sync.Mutex
-	identity   dbhook.BackupIdentity
-	starts     atomic.Uint64
-	olderBuild atomic.Bool // a node runs one
+	mu       sync.Mutex
+	identity dbhook.BackupIdentity
 }
 
 func (c *fakeCluster) updateIdentity(_ context.Context, change func(*dbhook.BackupIdentity)) (dbhook.BackupIdentity, error) {
@@ -37,12 +34,6 @@ func (c *fakeCluster) updateIdentity(_ context.Context, change func(*dbhook.Back
 	change(&c.identity)
 	return c.identity, nil
 }
-
-func (c *fakeCluster) incarnations() []nodeIncarnation {
-	return []nodeIncarnation{{c.starts.Load(), true}}
-}
-
-func (c *fakeCluster) allLabel(context.Context) bool { return !c.olderBuild.Load() }
 
 func (c *fakeCluster) id() dbhook.BackupIdentity {
 	c.mu.Lock()
@@ -100,7 +91,6 @@ func (s *backupSite) restored(name string) *backupSite {
 func (s *backupSite) restart() {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var running sync.WaitGroup
-	s.starts.Add(1)
 	for range 2 {
 		b := &backupSchedule{store: siteStore{&s.store, s}, cluster: &s.fakeCluster, location: "backups", service: "shop", every: time.Hour,
 			increments: s.mode.increments, compress: s.mode.compress, keep: 2, chain: s, found: func(time.Time) {},
@@ -329,8 +319,8 @@ func TestClonesRaiseAlarm(t *testing.T) {
 	})
 }
 
-// writeAsOlderBuild writes a full backup without a label.
-func (s *backupSite) writeAsOlderBuild(database string) {
+// writeUnlabeled writes a full backup without a label.
+func (s *backupSite) writeUnlabeled(database string) {
 	p := backupset.Point{Service: "shop", Time: time.Now().Truncate(time.Second)}
 	if s.mode.compress {
 		p.Chain = database + backupset.RandomName()
@@ -344,60 +334,28 @@ func (s *backupSite) writeAsOlderBuild(database string) {
 	}
 }
 
-func TestTwinOfOlderBuildRaisesAlarm(t *testing.T) {
+// Backups without labels belong to the database that finds them, unless that is a copy.
+func TestUnlabeledBackupsAreRestoredAndExpire(t *testing.T) {
 	inEachMode(t, func(l *sharedStore) {
-		production := l.start("production", dbhook.BackupIdentity{})
-		passTime(150 * time.Minute)
-		shared, twin := production.id().Database, &backupSite{sharedStore: l, name: "twin"}
-		twin.writeAsOlderBuild(shared)
-		passTime(5 * time.Minute)
-		production.expectAlarms(foreignBackups)
-		production.expectBackup()
-		twin.writeAsOlderBuild(shared)
-		passTime(5 * time.Minute)
-		production.expectAlarms(twoBackupWriters)
-		l.expectRestore(backupset.Source{}, ambiguous)
+		(&backupSite{sharedStore: l, name: "earlier"}).writeUnlabeled("")
+		l.expectRestore(backupset.Source{}, "earlier")
+		oldest := l.catalog().Databases[0].Points[0]
+
+		passTime(time.Minute)
+		s := l.start("production", dbhook.BackupIdentity{})
+		passTime(5 * time.Hour)
+		s.expectAlarms()
+		l.expectRestore(backupset.Source{}, "production")
+		if c := l.catalog(); len(c.Databases) != 1 || !c.Databases[0].Points[0].Time.After(oldest.Time) {
+			l.t.Errorf("the location has %v, which begins with %v", c.Databases, c.Databases[0].Points[0])
+		}
 	})
-}
-
-func TestOwnNodesOfOlderBuildAreNoTwin(t *testing.T) {
-	for name, parent := range map[string]string{"original": "", "restored": "0123abcd"} {
-		t.Run(name, func(t *testing.T) {
-			inEachMode(t, func(l *sharedStore) {
-				s := l.start("production", dbhook.BackupIdentity{Database: "89abcdef", Parent: parent})
-				passTime(30 * time.Minute)
-
-				s.olderBuild.Store(true) // one node is rolled back
-				s.starts.Add(1)
-				passTime(10 * time.Minute)
-				s.writeAsOlderBuild("89abcdef")
-				passTime(10 * time.Minute)
-				s.expectAlarms()
-
-				s.stop() // and then all of them
-				passTime(time.Hour)
-				s.writeAsOlderBuild("89abcdef")
-				passTime(time.Minute)
-				s.olderBuild.Store(false)
-				s.restart()
-				passTime(5 * time.Minute)
-				s.expectAlarms()
-
-				passTime(5 * time.Hour)
-				s.expectAlarms()
-				c := l.catalog()
-				if len(c.Databases) != 1 || s.id().Database != "89abcdef" || !c.Labeled(c.Databases[0].Points[0]) {
-					l.t.Errorf("%+v has %v, which begin with %v", s.id(), c.Databases, c.Databases[0].Points[0])
-				}
-			})
-		})
-	}
 }
 
 func TestCopyKeepsUnlabeledBackups(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := &sharedStore{t: t}
-		(&backupSite{sharedStore: l, name: "production"}).writeAsOlderBuild("")
+		(&backupSite{sharedStore: l, name: "production"}).writeUnlabeled("")
 		drill := l.start("drill", dbhook.BackupIdentity{Parent: backupset.Unknown})
 		passTime(5 * time.Hour)
 		drill.expectAlarms(foreignBackups)

@@ -199,7 +199,7 @@ func (b *backupSchedule) deleteChain(ctx context.Context, chain []backupset.Poin
 	return nil
 }
 
-// deleteMarkers deletes the labels and retirements whose backups are gone, also if an older build has deleted those.
+// deleteMarkers deletes the labels and retirements whose backups are gone, whatever has deleted those.
 // before is the catalog from before this node's deletions.
 func (b *backupSchedule) deleteMarkers(ctx context.Context, id dbhook.BackupIdentity, before *backupset.Catalog) error {
 	objects, err := b.store.List(ctx, "")

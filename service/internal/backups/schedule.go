@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -55,10 +54,8 @@ type backupSchedule struct {
 	// now is the cluster's time, so that the nodes agree on the order and age of backups.
 	now func() time.Time
 
-	identity    dbhook.BackupIdentity // as this node has last read it
-	nodes       []nodeIncarnation     // at the last scan
-	labelsSince time.Time             // from then on, only the nodes that are running can have written for this cluster
-	namesTaken  bool                  // another database uses the names of uncompressed backups
+	identity   dbhook.BackupIdentity // as this node has last read it
+	namesTaken bool                  // another database uses the names of uncompressed backups
 
 	base, last backupset.Point // the first and the last point of this node's chain
 	handover   string          // the temporary object of the last point, if it remains until the next one
@@ -99,7 +96,7 @@ func Run(ctx context.Context, c Config, members *cluster.Cluster, d *db.DB, m *s
 		keep:       c.Keep,
 		compress:   backupset.Scheme(c.Location) != "",
 		chain:      dbHooks.FullBackups(d),
-		cluster:    serviceCluster{members, d},
+		cluster:    serviceCluster{d},
 		found:      func(t time.Time) { stats.NewestBackup.Store(&t) },
 		log:        logqueue.Of(node).With("dir", c.Location),
 		now:        wallclock.Of(node).Now,
@@ -109,9 +106,6 @@ func Run(ctx context.Context, c Config, members *cluster.Cluster, d *db.DB, m *s
 		b.chain = dbHooks.NewBackupChain(d)
 	}
 	stats.BackupInterval.Store(int64(b.interval()))
-	if dir, err := os.Getwd(); err == nil {
-		blockURLAsPath(dir, c.Location, b.log)
-	}
 	m.AddSource(b.readings)
 	b.run(ctx)
 }
