@@ -20,14 +20,13 @@ type survey struct {
 	status status
 	lags   wallclock.Lags // this node's and those of the others, relative to now.Time
 	names  []banyan.Atom  // of Nodes
-	old    []banyan.Atom  // members that run an older build
 	silent int            // other members without a current answer
 	// noServer says that there is a database server, and its clock is not known.
 	noServer bool
 }
 
 // blind reports whether too few members have answered.
-func (s *survey) blind() bool { return len(s.Nodes)+len(s.old) <= s.silent }
+func (s *survey) blind() bool { return len(s.Nodes) <= s.silent }
 
 // decide sets the clock, or returns false if it cannot yet.
 func (g *Guard) decide(ctx context.Context) bool {
@@ -42,7 +41,7 @@ func (g *Guard) decide(ctx context.Context) bool {
 		unchecked.Checked = false
 		g.clock.Set(&unchecked)
 		return false
-	case len(s.Nodes)+len(s.old) == 1 && !g.host.HasLease(): // a node that is cut off is not a majority of one
+	case len(s.Nodes) == 1 && !g.host.HasLease(): // a node that is cut off is not a majority of one
 		return false
 	}
 	v := wallclock.Decide(s.View)
@@ -81,8 +80,6 @@ func (g *Guard) survey(now wallclock.Snapshot) *survey {
 	s.add(g.node.Name(), &reply{Sample: wallclock.Sample{Snapshot: now}, status: g.status})
 	for name, p := range g.peers {
 		switch present := p.absent.IsZero(); {
-		case present && p.old:
-			s.old = append(s.old, name)
 		case present && g.current(p):
 			s.add(name, p.reply)
 		default:
@@ -169,7 +166,7 @@ func describe(offset time.Duration) string {
 
 // rightNodes returns the nodes that are not known to be wrong, in order.
 func (s *survey) rightNodes(v wallclock.Verdict) []banyan.Atom {
-	list := slices.Clone(s.old)
+	var list []banyan.Atom
 	for i, name := range s.names {
 		if !v.Wrong[i] {
 			list = append(list, name)

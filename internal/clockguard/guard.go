@@ -4,7 +4,6 @@ package clockguard
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -52,8 +51,8 @@ type Standing uint8
 
 // The standings.
 const (
-	Pending  Standing = iota // it has not compared its clock yet, or has not said so
-	Admitted                 // also if it runs an older build
+	Pending Standing = iota // it has not compared its clock yet, or has not said so
+	Admitted
 	Excluded
 )
 
@@ -81,8 +80,7 @@ type Guard struct {
 
 type peer struct {
 	instance uint64
-	reply    *reply    // nil before the first one, and if old
-	old      bool      // it does not answer questions
+	reply    *reply    // nil before the first one
 	due      bool      // it must be asked
 	asking   bool      // a question is under way
 	asked    time.Time // when the last question was sent
@@ -91,10 +89,7 @@ type peer struct {
 }
 
 func (p *peer) standing() Standing {
-	switch {
-	case p.old:
-		return Admitted
-	case p.reply == nil:
+	if p.reply == nil {
 		return Pending
 	}
 	return p.reply.standing()
@@ -227,12 +222,12 @@ func (g *Guard) beginRound() {
 // askAll needs mu held.
 func (g *Guard) askAll() {
 	for _, p := range g.peers {
-		p.due = p.due || !p.old
+		p.due = true
 	}
 }
 
 // current reports whether a peer's answer may be used for a decision.
-func (g *Guard) current(p *peer) bool { return p.old || p.reply != nil && !p.answered.Before(g.round) }
+func (g *Guard) current(p *peer) bool { return p.reply != nil && !p.answered.Before(g.round) }
 
 func (g *Guard) roundComplete() bool {
 	g.mu.Lock()
@@ -286,8 +281,7 @@ func (g *Guard) ask(ctx context.Context, name banyan.Atom, p *peer) {
 	q := question{g.node.Name(), g.status.Revision}
 	g.work.Go(func() {
 		r, err := ask(ctx, name, q)
-		old := errors.Is(err, banyan.ErrNoProcess)
-		if err != nil && !old {
+		if err != nil {
 			select {
 			case <-ctx.Done():
 			case <-time.After(retryAfter):
@@ -298,13 +292,10 @@ func (g *Guard) ask(ctx context.Context, name banyan.Atom, p *peer) {
 		defer g.mu.Unlock()
 		was := p.standing()
 		p.asking = false
-		switch {
-		case err == nil:
+		if err == nil {
 			r.refine(p.reply)
-			p.reply, p.old, p.answered = r, false, p.asked
-		case old && p.reply == nil:
-			p.old = true
-		default: // also a node that is leaving, and has stopped its server
+			p.reply, p.answered = r, p.asked
+		} else { // also a node that is leaving, and has stopped its server
 			p.due = true
 		}
 		g.changed = g.changed || p.standing() != was

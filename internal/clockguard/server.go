@@ -11,7 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
-// ServerName is not registered on older builds, so a question to them fails at once.
+// ServerName is the registered name of the process that answers other nodes.
 const ServerName banyan.Atom = "banyan_clock"
 
 func init() { banyan.RegisterCall[question]("%banyan_clock") }
@@ -90,7 +90,6 @@ type reply struct {
 	lags wallclock.Lags // relative to Time
 }
 
-// ask fails with banyan.ErrNoProcess on an older build.
 func ask(ctx context.Context, node banyan.Atom, q question) (*reply, error) {
 	sent := time.Now()
 	a, err := banyan.Call(ctx, banyan.At[*server](ServerName, node), q, banyan.Timeout(askTimeout))

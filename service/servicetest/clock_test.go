@@ -335,21 +335,3 @@ func TestIsolatedWrongClock(t *testing.T) {
 		p.expect("++x")
 	})
 }
-
-// An older build has no process that answers. It counts neither as right nor as wrong.
-func TestNodesThatDoNotCompareClocks(t *testing.T) {
-	needs.Time(t)
-	runParking(t, make([]time.Duration, 3), func(p *parking) {
-		p.Service(1).Node.Unregister("banyan_clock")
-		p.Service(2).Node.Unregister("banyan_clock")
-		if err := p.Restart(0); err != nil {
-			t.Fatal(err)
-		}
-		p.expect("+")
-		p.all(insertCoins{N: 1}, parkingMeter{Coins: 1})
-		p.Pass(meterLife + time.Second)
-		if n := p.stored(); n != 0 {
-			t.Errorf("%d meters have not expired", n)
-		}
-	})
-}
