@@ -83,7 +83,7 @@ func BenchmarkOwnerEnds(b *testing.B) {
 	}
 }
 
-// Earlier releases stored such rows, so their files may have them.
+// Insert refuses such rows, but a stored file may have them.
 func TestFileWithNaNKeyLoads(t *testing.T) {
 	old, path := newSet[float64, int8](t).Table, filepath.Join(t.TempDir(), "table")
 	old.loading = true

@@ -20,12 +20,11 @@ import (
 
 // A file is a list of frames: length, CRC-32C, content; both numbers are 32 bits, big endian. The first frame's
 // content says what the table is, the last is empty and tells a whole file from a cut one. Those between are one gob
-// stream of lists of rows. In a file of version 2 each list has a list of zeroAt behind it. Version 1 is still
-// written where that would always be empty, so that older programs can read it.
+// stream of lists of rows. Each list has a list of zeroAt behind it, except in a file of version 1.
 const (
-	fileMagic  = "banyan ets 1\n"
-	zerosMagic = "banyan ets 2\n"
-	frameMost  = 64 << 20 // bytes of a frame that is read
+	fileMagic  = "banyan ets 2\n"
+	firstMagic = "banyan ets 1\n" // is only read
+	frameMost  = 64 << 20         // bytes of a frame that is read
 	frameRows  = 512
 	frameFull  = 8 << 20 // bytes of rows, about, that are encoded at once
 )
@@ -105,11 +104,8 @@ func save[K, V any](path string, i *info, rows iter.Seq2[K, V]) error {
 func heading(magic string, i *info) string { return magic + i.kind + "\n" + i.types }
 
 func write[K, V any](w io.Writer, i *info, rows iter.Seq2[K, V]) error {
-	magic, zeros := fileMagic, losesZeros(reflect.TypeFor[V]())
-	if zeros {
-		magic = zerosMagic
-	}
-	if err := writeFrame(w, []byte(heading(magic, i))); err != nil {
+	zeros := losesZeros(reflect.TypeFor[V]())
+	if err := writeFrame(w, []byte(heading(fileMagic, i))); err != nil {
 		return err
 	}
 	var buf bytes.Buffer
@@ -129,16 +125,14 @@ func write[K, V any](w io.Writer, i *info, rows iter.Seq2[K, V]) error {
 					return err
 				}
 			}
-			if err := encode(enc, list); err != nil {
-				return err
-			}
-			if err := enc.Encode(f.found); err != nil {
-				return err
-			}
-		} else if err := encode(enc, list); err != nil {
+		}
+		if err := encode(enc, list); err != nil {
 			return err
 		}
-		if err := checkRows(checker, list, buf.Bytes(), zeros); err != nil {
+		if err := enc.Encode(f.found); err != nil {
+			return err
+		}
+		if err := checkRows(checker, list, buf.Bytes()); err != nil {
 			return err
 		}
 		for buf.Len() > 0 { // a frame may end anywhere in the stream
@@ -248,7 +242,7 @@ func load[K, V any](path string, i *info, insert func(K, V) error) (n int, err e
 	if err != nil {
 		return 0, err
 	}
-	zeros := bytes.HasPrefix(head, []byte(zerosMagic))
+	zeros := bytes.HasPrefix(head, []byte(fileMagic))
 	for dec := gob.NewDecoder(r); ; {
 		var list []pair[K, V]
 		if err := decode(dec, &list); err == io.EOF {
@@ -284,9 +278,9 @@ func verify(f io.Reader, i *info) error {
 	if err != nil {
 		return err
 	}
-	magic := fileMagic
-	if bytes.HasPrefix(head, []byte(zerosMagic)) {
-		magic = zerosMagic
+	magic := firstMagic
+	if bytes.HasPrefix(head, []byte(fileMagic)) {
+		magic = fileMagic
 	}
 	if !bytes.HasPrefix(head, []byte(magic)) {
 		return fmt.Errorf("%w: it is not a table of a version that this program knows", ErrCorrupt)

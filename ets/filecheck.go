@@ -70,8 +70,8 @@ func newRowChecker() *rowChecker {
 }
 
 // checkRows returns an error if list would not load back. encoded is the next part of the file's gob stream: list, and
-// its zeros if the file has them.
-func checkRows[K, V any](c *rowChecker, list []pair[K, V], encoded []byte, zeros bool) error {
+// its zeros.
+func checkRows[K, V any](c *rowChecker, list []pair[K, V], encoded []byte) error {
 	keys, values := c.traitsOf(typeUse{reflect.TypeFor[K](), true}), c.traitsOf(typeUse{reflect.TypeFor[V](), false})
 	eachRow := func(check func(v reflect.Value, inKey bool) (string, error)) error {
 		for i := range list {
@@ -96,7 +96,7 @@ func checkRows[K, V any](c *rowChecker, list []pair[K, V], encoded []byte, zeros
 	}
 	c.encoded.Write(encoded)
 	err := decode(c.decoder, new([]pair[K, V]))
-	if err == nil && zeros {
+	if err == nil {
 		err = c.decoder.Decode(new([]zeroAt))
 	}
 	if err == nil {

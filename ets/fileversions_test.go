@@ -3,7 +3,6 @@
 package ets
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"os"
@@ -80,17 +79,6 @@ func TestFilesOfAllVersions(t *testing.T) {
 				t.Errorf("%s, row %d: %+v, want %+v", path, k, got, want)
 			}
 		}
-	}
-}
-
-// TestOldProgramsReadPlainTables: the newer format is for rows that need it.
-func TestOldProgramsReadPlainTables(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "f")
-	if err := saveRow(path, "k", [2]int{}); err != nil {
-		t.Fatal(err)
-	}
-	if b, err := os.ReadFile(path); err != nil || !bytes.Contains(b, []byte("banyan ets 1\n")) {
-		t.Errorf("%.40q %v", b, err)
 	}
 }
 

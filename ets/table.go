@@ -10,7 +10,7 @@ import (
 type Table[K comparable, V any] struct {
 	Reader[K, V]
 	write pass
-	// loading lets NaN keys in, which files of earlier releases may have.
+	// loading lets NaN keys in, which a file may have.
 	loading bool
 }
 
