@@ -332,7 +332,7 @@ func init() {
 	event.Register[any]()
 }
 
-// untypedForms are values, and what release f29c4384 delivers to a receiver that names no type.
+// untypedForms are values, and what a receiver gets that names no type.
 var untypedForms = []struct{ sent, want any }{
 	{"a", []byte("a")},
 	{errSample, etf.Tuple{etf.Atom("error"), etf.Atom("banyantest.sample")}},
@@ -349,7 +349,7 @@ var untypedForms = []struct{ sent, want any }{
 	{[]any{square{"a"}}, etf.List{square{[]byte("a")}}},
 }
 
-func TestUntypedMessagesKeepTheReleasedForm(t *testing.T) {
+func TestUntypedMessagesArriveAsTerms(t *testing.T) {
 	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror]) {
 		b, foreign := c.Node("b@sim"), banyan.At[banyan.Foreign]("mirror", "b@sim")
 		for how, send := range map[string]func(any) error{
@@ -370,7 +370,7 @@ func TestUntypedMessagesKeepTheReleasedForm(t *testing.T) {
 	})
 }
 
-func TestUntypedRepliesKeepTheReleasedForm(t *testing.T) {
+func TestUntypedRepliesArriveAsTerms(t *testing.T) {
 	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror]) {
 		b := c.Node("b@sim")
 		p := banyantest.NewProbe(t, b)
@@ -396,7 +396,7 @@ func TestUntypedRepliesKeepTheReleasedForm(t *testing.T) {
 	})
 }
 
-func TestUntypedEventsKeepTheReleasedForm(t *testing.T) {
+func TestUntypedEventsArriveAsTerms(t *testing.T) {
 	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror]) {
 		b, got := c.Node("b@sim"), make(chan any, 1)
 		m, err := event.Start[any](b, banyan.Name("events"))

@@ -80,7 +80,7 @@ func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 	default:
 		err = fmt.Errorf("%q: %w", q.Do, ErrCannotTell)
 	}
-	if errors.Is(err, banyan.ErrNotUnderstood) { // who asks would take that for an older node
+	if errors.Is(err, banyan.ErrNotUnderstood) { // who asks would take that for another version
 		err = errPlain
 	}
 	who := i.Label

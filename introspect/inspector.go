@@ -203,7 +203,7 @@ func failures[R any](parts []part[R]) (list []Failure) {
 	return list
 }
 
-const cannotBeAsked = "the node does not import package introspect, or runs an older build"
+const cannotBeAsked = "the node does not import package introspect, or runs another version"
 
 // why says it in words for an operator.
 func why(err error) string {

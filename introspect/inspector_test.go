@@ -47,8 +47,8 @@ func TestLongQuestion(t *testing.T) {
 	})
 }
 
-// A node of an older program runs: it must neither look dead nor hold up a rolling upgrade.
-func TestOlderNodeIsNotMissing(t *testing.T) {
+// A node that lacks this package runs: it must neither look dead nor hold up a rolling update.
+func TestNodeThatCannotTellIsNotMissing(t *testing.T) {
 	if (Node{Silent: why(ErrCannotTell)}).Missing() || !(Node{Silent: why(banyan.ErrTimeout)}).Missing() {
 		t.Error("only who does not answer is missing")
 	}

@@ -55,9 +55,8 @@ type Node struct {
 	Started, Crashed, Killed                         int64
 	Late, Expired, Unhandled, DeadLetters, Overflows int64
 
-	// Streams is zero for a node of an earlier release.
 	Streams Streams
-	// Waits is nil if this node is silent, or if it or the queried node runs an earlier release.
+	// Waits is nil if this node is silent.
 	Waits *Waits
 
 	Links   []Link

@@ -75,8 +75,8 @@ type Failure struct {
 	Why  string
 }
 
-// ErrCannotTell is returned when a node's program does not import this package, or is too old to support the query.
-var ErrCannotTell = errors.New("unsupported request: the node does not import package introspect, or runs an older build")
+// ErrCannotTell is returned when a node's program does not import this package, or its version does not support the query.
+var ErrCannotTell = errors.New("unsupported request: the node does not import package introspect, or runs another version")
 
 // ErrBusy is returned when a node is already handling too many queries.
 var ErrBusy = errors.New("too many concurrent introspection requests")

@@ -44,7 +44,7 @@ type nodeFeatures struct {
 	node    banyan.Atom
 	uses    []feature // of a silent node, those of its last answer
 	silent  bool
-	unknown bool // it runs an older build, or lacks package introspect
+	unknown bool // it runs another version, or lacks package introspect
 }
 
 // features returns the last known features.

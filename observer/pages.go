@@ -310,7 +310,9 @@ func reason(err error) string {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, banyan.ErrTimeout):
 		return "The request timed out. The node may be busy or unreachable."
 	case errors.Is(err, introspect.ErrCannotTell):
-		return "The node does not import package introspect, or runs an older build."
+		return "The node does not import package introspect, or runs another version."
+	case errors.Is(err, banyan.ErrNotUnderstood):
+		return "A node runs another version: " + err.Error()
 	}
 	return err.Error()
 }

@@ -120,7 +120,7 @@ func (t timeline) bars(s workflowops.Step) []bar {
 func (t timeline) waitBars(s workflowops.Step, end time.Time) (bars []bar) {
 	switch hasAttempts := s.Kind == "step" || s.Kind == "call"; {
 	case len(s.Attempts) > 0:
-	case hasAttempts && s.Limit == "" && s.Waited.Limit == "", s.Kind == "child": // an earlier release stores no attempts
+	case hasAttempts && s.Limit == "" && s.Waited.Limit == "", s.Kind == "child": // a stored step may have no attempts
 		return []bar{t.bar(barClass(s.State), "The whole "+s.Kind, s.Started, end)}
 	default:
 		return []bar{t.bar("wait", "Waiting", s.Started, end)}

@@ -14,7 +14,7 @@ import (
 func TestTimeline(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(1000+second, 0) }
 	run := runView{Name: "agent/1", Finished: at(100), Steps: []workflowops.Step{
-		{Name: "stored by an earlier release", Kind: "step", State: "done", Started: at(0), Finished: at(10), Failures: 3},
+		{Name: "stored without attempts", Kind: "step", State: "done", Started: at(0), Finished: at(10), Failures: 3},
 		{Name: "retried", Kind: "step", State: "done", Started: at(10), Finished: at(50), OmittedAttempts: 6,
 			Waited: workflowops.LimitWait{Limit: "gpu", Started: at(35), Finished: at(40)},
 			Attempts: []workflowops.Attempt{
@@ -45,7 +45,7 @@ func TestTimeline(t *testing.T) {
 		}
 	}
 	body := string(page{path: runPath}.render(input{Data: run, Who: visitor{role: Operator}}, "main", 200).body)
-	for _, text := range []string{"waiting for limit &lt;model&gt;", "3 failed attempts", "The next 6 are not stored", "earlier release, which"} {
+	for _, text := range []string{"waiting for limit &lt;model&gt;", "3 failed attempts", "The next 6 are not stored"} {
 		if !strings.Contains(body, text) {
 			t.Errorf("the page lacks %q:\n%s", text, body)
 		}

@@ -39,9 +39,9 @@ type runsPage struct {
 	Workflow, Status, IDPrefix string
 	Children                   bool
 
-	Runs        []workflowops.Run
-	Next        string
-	More        bool
+	Runs []workflowops.Run
+	Next string
+
 	Unindexed   bool // see workflowops.Listing
 	NoWorkflows bool
 }
@@ -84,7 +84,6 @@ func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	}
 	v.Runs = list.Runs
 	v.Next = list.Next
-	v.More = list.More
 	v.Unindexed = list.Unindexed
 	return v, err
 }

@@ -146,7 +146,7 @@ func (s *Subscription[T]) Close() {
 type message struct {
 	Key   key
 	Data  []byte
-	Exact []byte `etf:",omitempty"` // earlier releases ignore it
+	Exact []byte `etf:",omitempty"` // set if the value needs hints
 }
 
 func (m message) payload() payload { return payload{m.Data, m.Exact} }

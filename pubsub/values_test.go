@@ -37,7 +37,7 @@ func TestMessagesAreExact(t *testing.T) {
 	}
 }
 
-// A subscriber of Topics[any] reads only the term that Elixir nodes and earlier releases read.
+// A subscriber of Topics[any] reads only the term that Elixir nodes read.
 func TestUntypedTopicsDeliverTerms(t *testing.T) {
 	typed, untyped := pubsub.NewTopics[document]("documents"), pubsub.NewTopics[any]("documents")
 	sent := document{JSON: map[string]any{"a": "b"}, Optional: []int{}}

@@ -23,7 +23,7 @@ func init() {
 		if pid, _ := self.Node().Whereis("stock"); pid != self.PID() {
 			return nil, errors.New("it has no name yet")
 		}
-		return &namedServer{}, self.Node().Register("stock", self.PID()) // as earlier releases advised
+		return &namedServer{}, self.Node().Register("stock", self.PID())
 	})
 }
 

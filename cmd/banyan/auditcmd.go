@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -14,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
 )
@@ -39,9 +37,7 @@ certificate, login, local (the node's own program), or claimed (not verified).`,
 					i = i.Stale()
 				}
 				list, more, err := q.search(ctx, i)
-				if errors.Is(err, banyan.ErrNotUnderstood) {
-					return errors.New("the node runs an older build, which has no audit trail: ask an updated node")
-				} else if err != nil {
+				if err != nil {
 					return err
 				}
 				if more {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/rpc"
 )
@@ -42,6 +43,10 @@ Exit codes: 0 success, 1 the function failed, 2 invalid usage, 4 unreachable or 
 				list = append(list, v)
 			}
 			return k.ask(c.Context(), &format{name: "table"}, nil, func(ctx context.Context, node banyan.Atom) error {
+				// A call in Erlang's form does not wait for the hello, so a refused node would run the function.
+				if err := friend.Of[banyan.Node]().Greet(ctx, node); err != nil {
+					return explain(node, err)
+				}
 				v, err := rpc.Call[any](ctx, node, banyan.Atom(module), banyan.Atom(function), list...)
 				if err != nil {
 					return explain(node, err)

@@ -124,7 +124,7 @@ func reached(ctx context.Context, nodes []banyan.Atom) banyan.Atom {
 			wait = min(wait, time.Until(end)/time.Duration(last-i+1))
 		}
 		try, cancel := context.WithTimeout(ctx, wait)
-		err := banyan.NodeOf(ctx).Connect(try, node)
+		err := friend.Of[banyan.Node]().Greet(try, node)
 		cancel()
 		if err == nil {
 			return node

@@ -84,7 +84,7 @@ zones.`,
 					return table.print(c.OutOrStdout(), f)
 				}
 				r, err := i.Resilience(ctx)
-				if err != nil || len(st.Nodes) == 1 { // an older build, or no cluster
+				if err != nil || len(st.Nodes) == 1 { // the list is of use without it
 					return table.print(c.OutOrStdout(), f)
 				}
 				for n := range table.list {

@@ -19,8 +19,7 @@ func dbCompactCommand() *cobra.Command {
 serving. Each node rewrites all of its data, and needs free space for a second copy. Backups are not changed.
 
 If some nodes cannot be compacted, the others still are, and the error names them. Fix the cause and run the command
-again. The exit code is 6 if a node is down, 4 without a quorum or after a timeout, and 1 if a node runs an older build
-or fails.`,
+again. The exit code is 6 if a node is down, 4 without a quorum or after a timeout, and 1 if a node fails.`,
 		Example: "  banyan db compact --node shop@127.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, _ []string) error {

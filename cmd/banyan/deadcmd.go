@@ -121,7 +121,7 @@ func (w *workFilter) check(c *cobra.Command) error {
 func (w *workFilter) letters(ctx context.Context, node banyan.Atom) (list []place.DeadLetter, _ error) {
 	for l, err := range place.At(node).DeadLetters(ctx) {
 		if err != nil {
-			return nil, deadError(node, err)
+			return nil, entityError(node, err)
 		}
 		if (place.WorkFilter{Name: w.Name, From: w.From, Error: w.Error}).Matches(l) {
 			list = append(list, l)
@@ -207,7 +207,7 @@ func (r resolution) applyAll(ctx context.Context, node banyan.Atom, filter workF
 		return err
 	})
 	err = cmp.Or(err, cmp.Or(refused...))
-	return slices.DeleteFunc(resolved, func(r resolvedJSON) bool { return r.ID == "" }), deadError(node, err)
+	return slices.DeleteFunc(resolved, func(r resolvedJSON) bool { return r.ID == "" }), entityError(node, err)
 }
 
 // apply resolves the dead letters in order. It continues after an id that does not exist, and stops at any other error.
@@ -219,7 +219,7 @@ func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string) (
 		case err == nil:
 			resolved = append(resolved, resolvedJSON{id, r.done})
 		case !errors.Is(err, place.ErrNoDeadLetter):
-			return resolved, errors.Join(missing, deadError(node, err))
+			return resolved, errors.Join(missing, entityError(node, err))
 		default:
 			missing = errors.Join(missing, fmt.Errorf("%q: %w", id, place.ErrNoDeadLetter))
 		}
@@ -228,13 +228,6 @@ func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string) (
 		return resolved, coded{exitNotFound, missing}
 	}
 	return resolved, nil
-}
-
-func deadError(node banyan.Atom, err error) error {
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return fmt.Errorf("%s runs a build without dead letters: update it, or use another node", node)
-	}
-	return entityError(node, err)
 }
 
 // letterJSON is the output for a dead letter. Its fields are a contract.

@@ -100,8 +100,6 @@ func (c *kindClient) retry(parent context.Context, do func(context.Context, plac
 		case errors.Is(err, place.ErrNowhere):
 			return coded{exitUnreachable, fmt.Errorf(`kind %q is unavailable: %w (see "banyan db status" and --timeout)`,
 				c.kind, cause(err))}
-		case errors.Is(err, banyan.ErrNotUnderstood):
-			return fmt.Errorf("%s runs a build without this command: update all nodes first (%w)", node, cause(err))
 		}
 		return entityError(node, err)
 	}

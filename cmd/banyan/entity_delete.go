@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -30,7 +29,7 @@ The bytes stay on disk until a compaction: see "banyan db compact".`,
 			}
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
 				if err := place.At(node).Delete(ctx, kind, key); err != nil {
-					return deleteError(node, err)
+					return entityError(node, err)
 				}
 				_, err := fmt.Fprintln(c.OutOrStdout(), "deleted", printable(kind+"/"+key))
 				return err
@@ -46,16 +45,16 @@ func entityPruneCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "prune KIND", Short: "Delete stored entities that are in their initial state", Args: cobra.ExactArgs(1),
 		Long: `Prune deletes the stored entities of a kind that have no reminders, and whose state equals what their
-constructor returns. Earlier releases stored such a row for each key that was only read.
+constructor returns. Old data may have such a row for each key that was only read.
 
 It runs the constructor for each stored key, and restarts the entities that are awake. It can be interrupted and
-repeated. The database must be upgraded: see "banyan db upgrade".`,
+repeated.`,
 		Example: "  banyan entity prune cart --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
 				n, err := place.At(node).Prune(ctx, args[0])
 				if err != nil {
-					return deleteError(node, err)
+					return entityError(node, err)
 				}
 				_, err = fmt.Fprintf(c.OutOrStdout(), "pruned %d\n", n)
 				return err
@@ -64,11 +63,4 @@ repeated. The database must be upgraded: see "banyan db upgrade".`,
 	}
 	k.flags(c, longTime)
 	return strict(c)
-}
-
-func deleteError(node banyan.Atom, err error) error {
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return fmt.Errorf("%s, or the node of the entity, runs a build that cannot delete entities: update all nodes first", node)
-	}
-	return entityError(node, err)
 }

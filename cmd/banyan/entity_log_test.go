@@ -55,7 +55,7 @@ type hookedBuffer struct {
 
 func (b *hookedBuffer) Write(p []byte) (int, error) { b.before(); return b.text.Write(p) }
 
-// Node a has the entities. Node b stands in for a node of an older release.
+// Node a has the entities. Node b stands in for a node of another version.
 func TestEntityLogCommands(t *testing.T) {
 	needs.Time(t)
 	const a, b = "a@127.0.0.1", "b@127.0.0.1"
@@ -152,12 +152,12 @@ func TestEntityLogCommands(t *testing.T) {
 	want(0, "", "import", "plain", file)
 
 	for _, args := range [][]string{{"log", "diary", "ann"}, {"duplicates", "diary"}, {"export", "diary", "--snapshot"}} {
-		if out, code := run(b, args...); code != exitFailed || !strings.Contains(out, "update all nodes") {
-			t.Errorf("entity %q on an older node: exit code %d:\n%s", args, code, out)
+		if out, code := run(b, args...); code != exitFailed || !strings.Contains(out, "runs another version") {
+			t.Errorf("entity %q on a node of another version: exit code %d:\n%s", args, code, out)
 		}
 	}
-	if _, silent := entityview.Of(storage.New(k.nodes[a])).Consumers(ctx, []string{b}); len(silent) > 0 {
-		t.Errorf("an older node is reported as silent: %v", silent)
+	if _, silent := entityview.Of(storage.New(k.nodes[a])).Consumers(ctx, []string{b}); len(silent) != 1 {
+		t.Errorf("want the node of another version as silent, got %v", silent)
 	}
 	want(0, "[]", "duplicates", "diary", "--json")
 

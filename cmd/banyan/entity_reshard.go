@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -32,11 +31,7 @@ follow it. The program may declare the old or the new number with place.Shards.`
 				return usage("invalid number of shards %q: give a positive number, such as 1024", args[1])
 			}
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
-				err := reshard(ctx, place.At(node), args[0], shards, c.OutOrStdout())
-				if errors.Is(err, banyan.ErrNotUnderstood) {
-					return fmt.Errorf("%s, or the node that plans the kind, runs a build that cannot split shards: update all nodes first", node)
-				}
-				return entityError(node, err)
+				return entityError(node, reshard(ctx, place.At(node), args[0], shards, c.OutOrStdout()))
 			})
 		},
 	}

@@ -147,10 +147,6 @@ func (x *restorer) pauseReminders(ctx context.Context, kind string) (resume func
 	}
 	name := placehook.RemindersOf + kind
 	err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.PauseJobs(ctx, name) })
-	if err != nil && strings.Contains(err.Error(), "there is no such type") { // all that 00f144bd says
-		x.client.log.print("warning: the node runs an older build, so reminders may fire before all keys are restored")
-		return nothing, nil
-	}
 	resume = func() error {
 		ctx := context.WithoutCancel(ctx) // also after an interrupt
 		if err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.ResumeJobs(ctx, name) }); err != nil {

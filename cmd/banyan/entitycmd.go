@@ -70,7 +70,7 @@ show each node separately.`,
 				}
 				var silent []introspect.Failure
 				for _, n := range r.Silent {
-					silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs an older build"})
+					silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs another version"})
 				}
 				return partly(silent)
 			})
@@ -83,11 +83,8 @@ show each node separately.`,
 }
 
 func entityError(node banyan.Atom, err error) error {
-	switch {
-	case errors.Is(err, place.ErrNotStarted):
+	if errors.Is(err, place.ErrNotStarted) {
 		return coded{exitNotFound, err}
-	case errors.Is(err, banyan.ErrNotUnderstood):
-		return fmt.Errorf("%s runs an older build that cannot report on entities: update it, or use another node", node)
 	}
 	return explain(node, err)
 }
@@ -203,7 +200,7 @@ set" reads.`,
 				if err != nil {
 					return entityError(node, err)
 				}
-				stored, _ := place.At(node).State(ctx, kind, key) // empty for an older build, and for a kind that is not saved
+				stored, _ := place.At(node).State(ctx, kind, key) // empty for a kind that is not saved
 				return printEntity(i, stored, c.OutOrStdout(), f)
 			})
 		},

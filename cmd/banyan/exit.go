@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // The exit codes. They are a contract with scripts.
@@ -50,6 +51,8 @@ func exitCode(err error) int {
 		return 0
 	case errors.As(err, &c):
 		return c.code
+	case errors.As(err, new(*protocol.TooOldError)): // it is an ErrNoConnection, but a retry cannot help
+		return exitFailed
 	case errors.Is(err, ets.ErrBounds), errors.Is(err, db.ErrKeyText), errors.Is(err, db.ErrBackup), errors.Is(err, db.ErrExists), errors.Is(err, db.ErrNotLost), strings.HasPrefix(err.Error(), "unknown command"): // cobra has no type for it
 		return exitUsage
 	case errors.Is(err, dist.ErrCookie), errors.Is(err, dist.ErrRefused), errors.Is(err, dist.ErrNotAllowed), errors.Is(err, dist.ErrTLS), errors.Is(err, ets.ErrAccess):

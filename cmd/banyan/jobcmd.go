@@ -81,7 +81,11 @@ func printPartial(nodes []string, silent []entityview.Silent, print func() error
 	}
 	var failures []introspect.Failure
 	for _, s := range silent {
-		failures = append(failures, introspect.Failure{Node: banyan.Atom(s.Node), Why: cause(s.Err).Error()})
+		why := cause(s.Err).Error()
+		if errors.Is(s.Err, banyan.ErrNotUnderstood) {
+			why = "the node runs another version"
+		}
+		failures = append(failures, introspect.Failure{Node: banyan.Atom(s.Node), Why: why})
 	}
 	return partly(failures)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// Node a runs the jobs. Node b has not started package place, and later stands in for a node of an older release.
+// Node a runs the jobs. Node b has not started package place, and later stands in for a node of another version.
 func TestJobCommands(t *testing.T) {
 	needs.Time(t)
 	const a, b = "a@127.0.0.1", "b@127.0.0.1"
@@ -124,7 +124,7 @@ func TestJobCommands(t *testing.T) {
 
 	spawnTill(t, k.nodes[b], "banyan_place") // it understands none of the calls
 	want(exitPartial, "mail", "ls")
-	want(exitPartial, b+": the node runs an older build", "pending")
+	want(exitPartial, b+": the node runs another version", "pending")
 	want(0, "paused", "pause", "fax")
-	want(exitFailed, "older build", "pause", "telex")
+	want(exitFailed, "runs another version", "pause", "telex")
 }

@@ -52,8 +52,6 @@ func decommission(ctx context.Context, node banyan.Atom, dry bool, report func(d
 	err := database.CanRemove(ctx, node)
 	hasData := !errors.Is(err, banyan.ErrNoProcess) && !errors.Is(err, db.ErrNoNode)
 	switch {
-	case errors.Is(err, banyan.ErrNotUnderstood):
-		return fmt.Errorf(`%s runs an older build: update it, or use "banyan node drain" and "banyan db remove"`, node)
 	case err != nil && hasData:
 		return err
 	case dry:

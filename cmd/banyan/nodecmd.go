@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // answerTime is how long a node may take to answer, as a default; drainTime to drain.
@@ -55,7 +56,7 @@ func lsCommand() *cobra.Command {
 				}
 				troubles, err := db.At(node).Troubles(ctx)
 				if err != nil {
-					troubles = nil // it has no database, or is an older build
+					troubles = nil // it has no database
 				}
 				return withTroubles(memberTable(members, time.Now()), troubles).print(c.OutOrStdout(), f)
 			})
@@ -246,9 +247,14 @@ func (e explained) Unwrap() error { return e.error }
 func explain(node banyan.Atom, err error) error {
 	code := exitCode(err)
 	say := func(format string) error { return coded{code, explained{fmt.Errorf(format, node, cause(err))}} }
+	var tooOld *protocol.TooOldError
 	switch {
 	case errors.As(err, new(explained)):
 		return err
+	case errors.As(err, &tooOld):
+		return coded{code, explained{fmt.Errorf("cannot connect: %w (until then, use the banyan command of that build)", tooOld)}}
+	case errors.Is(err, banyan.ErrNotUnderstood):
+		return say("%s, or a node that it has asked, runs another version: %w (finish the update, or use the banyan command of that build)")
 	case errors.Is(err, db.ErrNoQuorum): // the node has answered
 		return say(`node %s: %w (see "banyan db status")`)
 	case code == exitUnreachable && (errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)):

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // pong is one answer. Its fields are a contract.
@@ -100,6 +101,9 @@ func ping(ctx context.Context, node banyan.Atom) pong {
 	err := self.Connect(ctx, node)
 	if err == nil {
 		p.ConnectMS = milliseconds(time.Since(began))
+		err = friend.Of[banyan.Node]().Greet(ctx, node) // it fails for a node that is too old
+	}
+	if err == nil {
 		began = time.Now()
 		var v any
 		v, err = banyan.Call(ctx, banyan.At[banyan.Foreign]("net_kernel", node), banyan.Ask[any]{Term: etf.Tuple{etf.Atom("is_auth"), self.Name()}})

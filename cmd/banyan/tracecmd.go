@@ -6,7 +6,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -73,10 +72,8 @@ type traceEvent struct {
 const tracePollEvery = 200 * time.Millisecond
 
 func (t *tracer) run(ctx context.Context, first banyan.Atom) error {
-	if _, err := friend.Of[banyan.Node]().PollTrace(ctx, string(first), t.Trace); errors.Is(err, banyan.ErrNotUnderstood) {
-		return fmt.Errorf("%s runs a release that cannot trace", first)
-	} else if err != nil {
-		return err
+	if _, err := friend.Of[banyan.Node]().PollTrace(ctx, string(first), t.Trace); err != nil {
+		return explain(first, err)
 	}
 	nodes, end := []banyan.Atom{first}, time.Now().Add(t.For)
 	t.silent = map[banyan.Atom]bool{}

@@ -135,12 +135,12 @@ func TestAcceptTimeoutsCommand(t *testing.T) {
 	}
 }
 
-func TestAcceptTimeoutsOnOlderBuild(t *testing.T) {
-	type olderServer struct{} // it knows no request
+func TestWorkflowCommandOnAnotherVersion(t *testing.T) {
+	type otherServer struct{} // it knows no request
 	k := newAcceptCluster(t)
-	start := func(context.Context, *banyan.Self) (*olderServer, error) { return &olderServer{}, nil }
+	start := func(context.Context, *banyan.Self) (*otherServer, error) { return &otherServer{}, nil }
 	worker := supervisor.Worker("server", start, supervisor.With(banyan.Name("banyan_workflows")))
 	_, err := supervisor.New("workflows", supervisor.OneForOne, worker).Start(k.nodes[acceptNode])
 	k.must(err)
-	k.expect(exitFailed, "runs an older build", "workflow", "accept-timeouts", "--confirm")
+	k.expect(exitFailed, "runs another version", "workflow", "accept-timeouts", "--confirm")
 }

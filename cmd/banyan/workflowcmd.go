@@ -57,7 +57,7 @@ run first. It cannot be reversed, and needs --confirm.`,
 func (k *connection) askRuns(ctx context.Context, f *format, do func(context.Context, workflowops.Client) error) error {
 	return k.askJobs(ctx, f, func(ctx context.Context, _ entityview.Source, nodes []string) error {
 		switch err := do(ctx, workflowops.Client{Nodes: nodes}); {
-		case errors.Is(err, workflowops.ErrUnavailable):
+		case errors.Is(err, workflowops.ErrUnavailable) && !errors.Is(err, banyan.ErrNotUnderstood):
 			return coded{exitUnreachable, explained{fmt.Errorf(`%w (see "banyan node ls" and "banyan db status")`, err)}}
 		case errors.Is(err, workflowops.ErrNotReady):
 			return coded{exitUnreachable, explained{fmt.Errorf(`%w (see "banyan entity indexes banyan_workflow")`, err)}}
@@ -91,8 +91,7 @@ func runListCommand() *cobra.Command {
 		Long: `Ls lists runs by status, the parked ones first, and then from newest to oldest. STEP is the current step. ERROR
 is why the run is parked, or else the last error. A run whose status changes meanwhile may be missed or listed twice.
 
-A child run is listed only if it is parked, or with --children. "banyan workflow get" shows the children of a run.
-Output for scripts has all children, unless you pass --workflow, --prefix or --children=false.`,
+A child run is listed only if it is parked, or with --children. "banyan workflow get" shows the children of a run.`,
 		Example: `  banyan workflow ls --status parked -o wide --node a@127.0.0.1
   banyan workflow ls --workflow order --prefix eu- --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -104,10 +103,6 @@ Output for scripts has all children, unless you pass --workflow, --prefix or --c
 			}
 			if c.Flags().Changed("prefix") && filter.IDPrefix == "" {
 				return usage("--prefix needs the start of an id")
-			}
-			forScript := f.name != "table" && f.name != "wide"
-			if forScript && filter.Workflow == "" && filter.IDPrefix == "" && !c.Flags().Changed("children") {
-				filter.Children = true // scripts for earlier releases expect all runs
 			}
 			if err := filter.Check(); err != nil {
 				return coded{exitUsage, err}
@@ -135,9 +130,9 @@ Output for scripts has all children, unless you pass --workflow, --prefix or --c
 
 func printListNotes(c *cobra.Command, list workflowops.Listing, filter workflowops.Filter) {
 	if list.Unindexed {
-		c.PrintErrln("banyan: children are listed too, until all nodes are updated and have indexed the stored runs")
+		c.PrintErrln("banyan: children are listed too, until the stored runs are indexed")
 	}
-	if list.More {
+	if list.Next != "" {
 		c.PrintErrln("banyan: there may be more runs: raise -n, or filter with --workflow, --status or --prefix")
 	}
 	if len(list.Runs) == 0 && !list.Unindexed && !filter.Children && (filter.Workflow != "" || filter.IDPrefix != "") {
@@ -169,9 +164,6 @@ after 64 KiB, or earlier if all together exceed 512 KiB.`,
 				run, err := get(ctx, args[0])
 				if err != nil {
 					return fmt.Errorf("get %q: %w", args[0], err)
-				}
-				if values && run.Values == nil {
-					return errors.New("the node runs an earlier release, which cannot show values: update all nodes")
 				}
 				if !values && (f.name == "table" || f.name == "wide") {
 					defer c.PrintErrln("banyan: add --values to see the input, the signals and the results")

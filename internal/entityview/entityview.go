@@ -21,7 +21,7 @@ type Source interface {
 	Status(ctx context.Context, via, kind, key string) (Status, error)
 	// Stored returns what is committed for a key.
 	Stored(ctx context.Context, via, kind, key string) (Stored, error)
-	// Logs returns the names of the logs of a kind. An older build has none.
+	// Logs returns the names of the logs of a kind.
 	Logs(ctx context.Context, via, kind string) ([]string, error)
 	// Log returns up to limit entries of a key that are older than cursor, or the latest if that is "".
 	Log(ctx context.Context, via, kind, log, key, cursor string, limit int) (LogPage, error)
@@ -51,8 +51,6 @@ var (
 	ErrUnknownKind = errors.New("unknown kind")
 	// ErrUnknownJob means that no node has the job type.
 	ErrUnknownJob = errors.New("no such job type")
-	// ErrOlderBuild means that a node lacks the calls for jobs.
-	ErrOlderBuild = errors.New("the node runs an older build that cannot list or pause jobs")
 	// ErrResolved means that a dead letter does not exist, usually because it has been retried or discarded.
 	ErrResolved = errors.New("no such dead letter")
 	// ErrNotSaved means that the states of a kind cannot be read from the database.

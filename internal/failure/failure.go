@@ -27,7 +27,7 @@ func (e *Declared) Temporary() bool {
 	return e.Status == tooManyRequests || e.Status == unavailable
 }
 
-// Mark gives an error a class. It also follows the text of the error, for earlier releases and for Erlang, which get no
+// Mark gives an error a class. It also follows the text of the error, for Erlang and for stored errors that have no
 // verdict.
 type Mark string
 

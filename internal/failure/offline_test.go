@@ -26,7 +26,7 @@ func TestTextNamesOfflineClients(t *testing.T) {
 	}
 }
 
-// Nodes of different releases must agree on the number, and release 47d429b8 has stored this text.
+// Nodes of different versions must agree on the number, and stored errors have this text.
 func TestClientFormat(t *testing.T) {
 	got := OfflineClients("call (main.Command): not delivered: socket/c1: the client is not connected")
 	if want := []Client{-5041817962614981971}; !slices.Equal(got, want) {

@@ -81,7 +81,7 @@ type Directive struct {
 }
 
 func (v *Verdict) flags() [5]*bool {
-	var reserved bool // release cf9841e8 uses this bit
+	var reserved bool // stored verdicts may have this bit set
 	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild}
 }
 

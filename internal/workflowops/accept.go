@@ -43,9 +43,6 @@ type Rechecked struct {
 // result and an error.
 func (c Client) AcceptTimeouts(ctx context.Context) (Acceptance, error) {
 	restored, err := ask[int64](ctx, c, acceptQuery{})
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return Acceptance{}, errors.New("the node runs an older build, which cannot accept timeouts for all runs: update all nodes")
-	}
 	if err != nil {
 		return Acceptance{}, err
 	}

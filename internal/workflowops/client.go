@@ -14,40 +14,12 @@ import (
 // Client asks the first of its nodes that has workflows. Not all do during a rolling update.
 type Client struct{ Nodes []string }
 
-// list is workflow.List.
-func (c Client) list(ctx context.Context, status, cursor string, limit int) (Page, error) {
-	return ask[Page](ctx, c, listQuery{status, cursor, limit})
-}
-
-// first returns up to limit runs of a status. With "" it returns those of all Statuses in that order, so that finished
-// runs do not hide the others.
-func (c Client) first(ctx context.Context, status string, limit int) (list []Run, more bool, err error) {
-	statuses := Statuses
-	if status != "" {
-		statuses = []string{status}
-	}
-	for page := (Page{}); len(statuses) > 0; {
-		page, err = c.list(ctx, statuses[0], page.Next, min(limit-len(list), MaxPage-1)+1)
-		if err != nil {
-			return nil, false, err
-		}
-		list = append(list, page.Runs...)
-		if len(list) > limit {
-			return list[:limit], true, nil
-		}
-		if page.Next == "" {
-			statuses = statuses[1:]
-		}
-	}
-	return list, false, nil
-}
-
 // Get returns a run with its steps.
 func (c Client) Get(ctx context.Context, run string) (Run, error) {
 	return ask[Run](ctx, c, getQuery{Run: run})
 }
 
-// GetWithValues is Get with Run.Values, and is audited as such. A node of an earlier release leaves Values nil.
+// GetWithValues is Get with Run.Values, and is audited as such.
 func (c Client) GetWithValues(ctx context.Context, run string) (Run, error) {
 	return ask[Run](ctx, c, getQuery{Run: run, Values: true})
 }

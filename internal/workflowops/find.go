@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNotReady is an error of Client.Find.
-var ErrNotReady = errors.New("the list of runs is not ready until all nodes are updated and have indexed the stored runs")
+var ErrNotReady = errors.New("the list of runs is not ready until the stored runs are indexed")
 
 func init() {
 	banyan.RegisterError("banyan_workflows.not_ready", ErrNotReady)
@@ -47,8 +47,6 @@ func (f Filter) Check() error {
 // Listing is the result of Client.Find.
 type Listing struct {
 	Page
-	// More says that further runs may match. It may be set although there is no cursor for them.
-	More bool
 	// Unindexed says that the list includes all children, because that without them is not ready.
 	Unindexed bool
 }
@@ -56,8 +54,8 @@ type Listing struct {
 // unindexedCursor begins the cursors of an Unindexed listing, which continues as such. No other cursor has a dot.
 const unindexedCursor = "all."
 
-// Find returns up to limit runs, and asks for at most maxPages pages. The runs of an earlier release cannot be listed
-// without their children at first, so the listing may be Unindexed.
+// Find returns up to limit runs, and asks for at most maxPages pages. While the index of top-level runs is being
+// built, the listing is Unindexed.
 func (c Client) Find(ctx context.Context, f Filter, cursor string, limit, maxPages int) (Listing, error) {
 	cursor, unindexed := strings.CutPrefix(cursor, unindexedCursor)
 	var page Page
@@ -73,10 +71,7 @@ func (c Client) Find(ctx context.Context, f Filter, cursor string, limit, maxPag
 	if unindexed && page.Next != "" {
 		page.Next = unindexedCursor + page.Next
 	}
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return c.findOnEarlierRelease(ctx, f, cursor, limit)
-	}
-	return Listing{Page: page, More: page.Next != "", Unindexed: unindexed}, err
+	return Listing{Page: page, Unindexed: unindexed}, err
 }
 
 func (c Client) findPages(ctx context.Context, f Filter, cursor string, limit, maxPages int) (Page, error) {
@@ -95,24 +90,6 @@ func (c Client) findPages(ctx context.Context, f Filter, cursor string, limit, m
 	return all, nil
 }
 
-// findOnEarlierRelease uses a node that can filter only by status.
-func (c Client) findOnEarlierRelease(ctx context.Context, f Filter, cursor string, limit int) (l Listing, err error) {
-	l.Unindexed = !f.Children
-	switch {
-	case f.Workflow != "" || f.IDPrefix != "":
-		err = fmt.Errorf("%w: until then, filter only by status", ErrNotReady)
-	case f.Status != "" && limit <= MaxPage:
-		l.Page, err = c.list(ctx, f.Status, cursor, limit)
-		l.More = l.Next != ""
-	case cursor != "":
-		err = ErrInvalidPage
-	default:
-		l.Runs, l.More, err = c.first(ctx, f.Status, limit)
-	}
-	return l, err
-}
-
-// findQuery is not an extended listQuery, because an earlier release would ignore the filter.
 type findQuery struct {
 	Filter Filter
 	Cursor string

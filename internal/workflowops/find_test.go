@@ -19,41 +19,29 @@ type pagedBackend struct {
 	hidden, shown error
 }
 
-func (b pagedBackend) Find(ctx context.Context, f Filter, cursor string, limit int) (Page, error) {
-	page, _ := b.List(ctx, "parked", cursor, limit)
+func (b pagedBackend) Find(_ context.Context, f Filter, cursor string, _ int) (Page, error) {
+	n, _ := strconv.Atoi(cursor)
+	page := Page{Runs: []Run{{Name: strconv.Itoa(n)}}}
+	if n < 2 {
+		page.Next = strconv.Itoa(n + 1)
+	}
 	if f.Children {
 		return page, b.shown
 	}
 	return page, b.hidden
 }
 
-func (pagedBackend) List(_ context.Context, status, cursor string, _ int) (page Page, _ error) {
-	if status != "parked" {
-		return page, nil
-	}
-	n, _ := strconv.Atoi(cursor)
-	page.Runs = []Run{{Name: strconv.Itoa(n)}}
-	if n < 2 {
-		page.Next = strconv.Itoa(n + 1)
-	}
-	return page, nil
-}
-
-func TestFindDuringAnUpdate(t *testing.T) {
-	earlier := pagedBackend{hidden: banyan.ErrNotUnderstood, shown: banyan.ErrNotUnderstood}
+func TestFindWhileRunsAreIndexed(t *testing.T) {
 	for name, c := range map[string]struct {
 		backend   pagedBackend
 		filter    Filter
 		unindexed bool
 		err       error
 	}{
-		"ready":                        {},
-		"indexing":                     {pagedBackend{hidden: ErrNotReady}, Filter{IDPrefix: "a"}, true, nil},
-		"indexing, with children":      {pagedBackend{hidden: ErrNotReady}, Filter{Children: true}, false, nil},
-		"no index is ready":            {pagedBackend{hidden: ErrNotReady, shown: ErrNotReady}, Filter{}, false, ErrNotReady},
-		"earlier release":              {earlier, Filter{Status: "parked"}, true, nil},
-		"earlier release, all runs":    {earlier, Filter{}, true, nil},
-		"earlier release, by workflow": {earlier, Filter{Workflow: "a"}, false, ErrNotReady},
+		"ready":                   {},
+		"indexing":                {pagedBackend{hidden: ErrNotReady}, Filter{IDPrefix: "a"}, true, nil},
+		"indexing, with children": {pagedBackend{hidden: ErrNotReady}, Filter{Children: true}, false, nil},
+		"no index is ready":       {pagedBackend{hidden: ErrNotReady, shown: ErrNotReady}, Filter{}, false, ErrNotReady},
 	} {
 		onenode.Run(t, func(t *testing.T, n *banyan.Node, _ *onenode.Log) {
 			if err := Serve(n, c.backend); err != nil {

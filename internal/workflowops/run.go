@@ -127,7 +127,7 @@ type Step struct {
 	Queued time.Time `json:"queued,omitzero"`
 	Waited LimitWait `json:"waited,omitzero"`  // the last such wait that is over
 	Signal string    `json:"signal,omitempty"` // the one that the step has received
-	// Attempts lacks OmittedAttempts after the first, and those that an earlier release has made.
+	// Attempts lacks OmittedAttempts after the first. A stored step may have none.
 	Attempts        []Attempt `json:"attempts,omitempty"`
 	OmittedAttempts int       `json:"omitted_attempts,omitempty"`
 }

@@ -24,7 +24,6 @@ const (
 
 // Backend serves the methods of a Client. It is called concurrently.
 type Backend interface {
-	List(ctx context.Context, status, cursor string, limit int) (Page, error)
 	Find(ctx context.Context, f Filter, cursor string, limit int) (Page, error)
 	Get(ctx context.Context, run string, withValues bool) (Run, error)
 	Act(ctx context.Context, run string, do Action) error
@@ -79,7 +78,6 @@ func init() {
 	banyan.RegisterType[Step]("#{}")
 	banyan.RegisterType[Run]("#{}")
 	banyan.RegisterType[Page]("#{}")
-	banyan.RegisterCall[listQuery]("%banyan_workflows_list")
 	banyan.RegisterCall[getQuery]("%banyan_workflows_get")
 	banyan.RegisterCall[actQuery]("%banyan_workflows_act")
 	banyan.RegisterCall[settleQuery]("%banyan_workflows_settle")
@@ -88,24 +86,9 @@ func init() {
 // auditedErrors cannot quote stored data.
 var auditedErrors = []error{ErrNotFound, ErrFinished, ErrInvalidPage, ErrUnavailable, banyan.ErrTimeout}
 
-type listQuery struct {
-	Status, Cursor string
-	Limit          int
-}
-
-func (q listQuery) Call(s *server, self *banyan.Self) (Page, error) {
-	return answer(s, self, func(ctx context.Context) (Page, error) {
-		return s.backend.List(ctx, q.Status, q.Cursor, min(q.Limit, MaxPage))
-	})
-}
-
-func (q listQuery) Audit() audit.Action {
-	return audit.Action{Name: "workflow ls", Polled: true, Causes: auditedErrors}
-}
-
 type getQuery struct {
 	Run    string
-	Values bool // an earlier release ignores it
+	Values bool
 }
 
 func (q getQuery) Call(s *server, self *banyan.Self) (Run, error) {

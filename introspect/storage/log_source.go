@@ -5,21 +5,11 @@ package storage
 import (
 	"cmp"
 	"context"
-	"errors"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/place"
 )
-
-// noneIfOlder drops the error of a build that predates logs and unique indexes: it has none.
-func noneIfOlder[T any](list []T, err error) ([]T, error) {
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return nil, nil
-	}
-	return list, err
-}
 
 func (s entitySource) Logs(ctx context.Context, via, kind string) ([]string, error) {
 	ctx = s.node.Context(ctx)
@@ -27,7 +17,7 @@ func (s entitySource) Logs(ctx context.Context, via, kind string) ([]string, err
 	if err != nil {
 		return nil, err
 	}
-	return noneIfOlder(r.Logs(ctx, kind))
+	return r.Logs(ctx, kind)
 }
 
 func (s entitySource) Log(ctx context.Context, via, kind, log, key, cursor string, limit int) (entityview.LogPage, error) {
@@ -50,7 +40,7 @@ func (s entitySource) Duplicates(ctx context.Context, via, kind string) (list []
 	if err != nil {
 		return nil, err
 	}
-	all, err := noneIfOlder(r.Duplicates(ctx, kind))
+	all, err := r.Duplicates(ctx, kind)
 	for _, d := range all {
 		list = append(list, entityview.Duplicate{Index: d.Index, Value: d.Value, Keys: d.Keys})
 	}
@@ -59,7 +49,7 @@ func (s entitySource) Duplicates(ctx context.Context, via, kind string) (list []
 
 func (s entitySource) Consumers(ctx context.Context, nodes []string) ([]entityview.Consumer, []entityview.Silent) {
 	ctx = s.node.Context(ctx)
-	answers, silent := askEach(nodes, func(r place.Remote) ([]place.ConsumerStats, error) { return noneIfOlder(r.Consumers(ctx)) })
+	answers, silent := askEach(nodes, func(r place.Remote) ([]place.ConsumerStats, error) { return r.Consumers(ctx) })
 	return mergeConsumers(nodes, answers), silent
 }
 

@@ -89,7 +89,7 @@ func (s *Storage) AllEntities(ctx context.Context, node banyan.Atom, hottest int
 	}
 	var silent []introspect.Failure
 	for _, n := range r.Silent {
-		silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs an older build"})
+		silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs another version"})
 	}
 	return entityKinds(r.List), silent, err
 }

@@ -22,13 +22,6 @@ func workFilter(f entityview.Filter) place.WorkFilter {
 	return place.WorkFilter{Name: f.Name, From: f.From, Error: f.Error, State: place.WorkState(f.State)}
 }
 
-func olderBuild(err error) error {
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return entityview.ErrOlderBuild
-	}
-	return err
-}
-
 // askEach asks the nodes concurrently, and returns their answers in order. A node that has not started package place
 // has no work, so it is not silent.
 func askEach[R any](nodes []string, ask func(place.Remote) (R, error)) (answers []R, silent []entityview.Silent) {
@@ -41,7 +34,7 @@ func askEach[R any](nodes []string, ask func(place.Remote) (R, error)) (answers 
 	wg.Wait()
 	for i, err := range errs {
 		if err != nil && !errors.Is(err, place.ErrNotStarted) {
-			silent = append(silent, entityview.Silent{Node: nodes[i], Err: olderBuild(err)})
+			silent = append(silent, entityview.Silent{Node: nodes[i], Err: err})
 		}
 	}
 	return answers, silent
@@ -115,7 +108,7 @@ func (s entitySource) SetPaused(ctx context.Context, nodes []string, job string,
 			return nil
 		case errors.Is(err, place.ErrNotStarted), lacksJob(err):
 		case errors.Is(err, banyan.ErrNotDelivered):
-			skipped = cmp.Or(skipped, fmt.Errorf("%s: %w", node, olderBuild(err)))
+			skipped = cmp.Or(skipped, fmt.Errorf("%s: %w", node, err))
 		default:
 			return err
 		}

@@ -5,9 +5,7 @@ package backend
 import (
 	"cmp"
 	"context"
-	"errors"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/place"
@@ -28,16 +26,12 @@ func (Runs) RecheckParked(ctx context.Context, cursor string) (workflowops.Reche
 	results, next, err := friend.Of[workflow.Option]().RecheckParked(ctx, cursor)
 	page := workflowops.Rechecked{Next: next}
 	for _, failure := range results {
-		switch {
-		case failure == nil:
+		if failure == nil {
 			page.Continued++
-		case errors.Is(failure, banyan.ErrNotUnderstood):
-			page.Failed++
-			page.Cause = cmp.Or(page.Cause, "a run on a node of an older build, which stays parked until you update that node")
-		default:
-			page.Failed++
-			page.Cause = cmp.Or(page.Cause, failure.Error())
+			continue
 		}
+		page.Failed++
+		page.Cause = cmp.Or(page.Cause, failure.Error())
 	}
 	return page, translate(err)
 }

@@ -22,7 +22,7 @@ func Declared(ctx context.Context) bool { return place.Declared(ctx, "banyan_wor
 // Runs works on the node of each context.
 type Runs struct{}
 
-// List implements workflowops.Backend.
+// List is workflow.List, for the alarm about parked runs.
 func (Runs) List(ctx context.Context, status, cursor string, limit int) (workflowops.Page, error) {
 	list, next, err := workflow.List(ctx, workflow.Status(status), cursor, limit)
 	return pageOf(list, next), translate(err)
