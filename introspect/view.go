@@ -75,7 +75,7 @@ type Failure struct {
 	Why  string
 }
 
-// ErrCannotTell is returned when a node's program does not import this package, or its version does not support the query.
+// ErrCannotTell is returned when a node's program does not import this package, or its version lacks the query.
 var ErrCannotTell = errors.New("unsupported request: the node does not import package introspect, or runs another version")
 
 // ErrBusy is returned when a node is already handling too many queries.
