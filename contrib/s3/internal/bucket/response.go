@@ -84,6 +84,9 @@ var results = map[string]string{
 
 func (r reply) check(operation string, header http.Header, empty bool, syntaxErr error) error {
 	root := results[operation]
+	if operation == "GetBucketLocation" && r.XMLName.Local == "CreateBucketConfiguration" { // SeaweedFS
+		root = r.XMLName.Local
+	}
 	switch {
 	case operation == "GetObject":
 		return errors.New("want an object with an ETag and a length")

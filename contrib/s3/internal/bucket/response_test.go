@@ -131,6 +131,11 @@ func TestPutReadsPipe(t *testing.T) {
 	}
 }
 
+func TestURLWithoutRegion(t *testing.T) {
+	t.Parallel()
+	roundTrip(t, open(t, strings.TrimSuffix(s3test.New(t, nil).URL(""), "&region=us-east-1")), "a", 1)
+}
+
 func TestRegionIsAskedOnce(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -139,6 +144,7 @@ func TestRegionIsAskedOnce(t *testing.T) {
 	}{
 		"location":  {200, "", "<LocationConstraint>eu-west-3</LocationConstraint>", "eu-west-3"},
 		"none":      {200, "", "<LocationConstraint/>", "us-east-1"},
+		"SeaweedFS": {200, "", "<CreateBucketConfiguration><LocationConstraint/></CreateBucketConfiguration>", "us-east-1"},
 		"in header": {403, "eu-west-3", "<Error><Code>AccessDenied</Code></Error>", "eu-west-3"},
 		"in body":   {400, "", "<Error><Code>AuthorizationHeaderMalformed</Code><Region>garage</Region></Error>", "garage"},
 		"denied":    {403, "", "<Error><Code>AccessDenied</Code></Error>", "us-east-1"},
