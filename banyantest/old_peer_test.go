@@ -71,6 +71,8 @@ func TestCallToOldPeerFailsWithTheRemedy(t *testing.T) {
 			t.Fatal(err)
 		}
 		ctx := sim.Node("new@sim").Context(t.Context())
+		watcher := banyantest.NewProbe(t, old)
+		watcher.MonitorNodes()
 		for _, refusedAt := range []string{"hello", "handshake"} {
 			_, err := banyan.Call(ctx, banyan.At[*callCounter]("counter", old.Name()), countCall{})
 			if !errors.Is(err, banyan.ErrNoConnection) || !errors.Is(err, banyan.ErrNotDelivered) ||
@@ -78,6 +80,8 @@ func TestCallToOldPeerFailsWithTheRemedy(t *testing.T) {
 				t.Errorf("refused at the %s: %v", refusedAt, err)
 			}
 		}
+		banyantest.Expect[banyan.NodeUp](watcher, time.Minute)
+		banyantest.ExpectNo[banyan.NodeUp](watcher, time.Minute)
 		if calls, err := banyan.Call(old.Context(t.Context()), counter, countCall{}); calls != 1 {
 			t.Errorf("the first local call is number %d: %v", calls, err)
 		}

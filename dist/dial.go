@@ -302,6 +302,9 @@ func (t *Transport) callUp(ctx context.Context, conn net.Conn, name banyan.Atom,
 		if err != nil {
 			return nil, err
 		}
+		if err := t.checkProtocol(d.Peer()); err != nil { // before our digest, with which the peer would be connected
+			return nil, err
+		}
 		if ev == handshake.Alive {
 			old := t.linkTo(name)
 			if old != nil && (old == a.renews && old.isDead(ctx) || old.via != "" && viaOf(conn) == "") {
@@ -329,9 +332,6 @@ func (t *Transport) callUp(ctx context.Context, conn net.Conn, name banyan.Atom,
 		case handshake.Wait:
 			return nil, errYielded
 		case handshake.Done:
-			if err := t.checkProtocol(d.Peer()); err != nil {
-				return nil, err
-			}
 			conn.SetDeadline(time.Time{})
 			l := t.newLink(conn, d.Peer())
 			if a.renews != nil {
