@@ -76,14 +76,14 @@ func TestEntityLogCommands(t *testing.T) {
 		}
 		return out
 	}
-	await := func(text string, args ...string) {
+	await := func(code int, text string, args ...string) {
 		t.Helper()
 		for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) { //lint:sleep polls the command
 			if out, _ := run(a, args...); strings.Contains(out, text) {
 				break
 			}
 		}
-		want(0, text, args...)
+		want(code, text, args...)
 	}
 
 	ctx := k.nodes[a].Context(t.Context())
@@ -133,8 +133,9 @@ func TestEntityLogCommands(t *testing.T) {
 	want(exitNotFound, "has no logs", "log", "plain", "ann")
 	want(exitNotFound, `["days"]`, "log", "diary", "ann", "nights")
 
-	await("busy", "consumers")
-	want(0, `"node": "`+a, "consumers", "--json")
+	await(exitPartial, "busy", "consumers")
+	want(exitPartial, b+": the node runs another version", "consumers")
+	want(exitPartial, `"node": "`+a, "consumers", "--json")
 	w := httptest.NewRecorder()
 	metrics.Handler(k.nodes[a], metrics.Options{Storage: storage.New(k.nodes[a])}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if !strings.Contains(w.Body.String(), `banyan_consumer_lag_seconds{consumer="audit",kind="diary",log="days"} `) {

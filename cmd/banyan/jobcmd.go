@@ -247,6 +247,8 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 			switch err := s.SetPaused(ctx, nodes, args[0], pause); {
 			case errors.Is(err, entityview.ErrUnknownJob):
 				return coded{exitNotFound, fmt.Errorf(`%w ("banyan job ls" lists them)`, err)}
+			case errors.Is(err, banyan.ErrNotUnderstood):
+				return fmt.Errorf("%w: that node runs another version", err)
 			case errors.Is(err, banyan.ErrNotDelivered): // it names the node
 				return err
 			case err != nil:
