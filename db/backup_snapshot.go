@@ -47,7 +47,7 @@ func (d *database) openBackup(ctx context.Context) (*backupSnapshot, error) {
 	}
 	s := &backupSnapshot{tx: tx, touched: time.Now(), close: sync.OnceFunc(func() { tx.end(); cancel(); d.users.leave() })}
 	version, err := versionTable.Get(tx, versionKey)
-	s.header.Version = min(max(int(version.Now), 1), newestVersion)
+	s.header.Version = min(version.Now, newestVersion)
 	if err == nil {
 		err = tx.definitions(func(name string, def definition) error {
 			if !strings.HasSuffix(name, halfRestored) {

@@ -10,8 +10,8 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
-// Once Upgrade has returned, older builds refuse the directory.
-func TestUpgradeMarksDirectory(t *testing.T) {
+// Opening a directory raises it to the base version, so that builds which cannot read that refuse it.
+func TestOpenMarksDirectory(t *testing.T) {
 	fs := vfs.NewMem()
 	d := openOn(t, fs)
 	update(t, d, func(tx *Tx) error { return versionTable.Put(tx, versionKey, versionRow{Now: txn.VersionHolds}) })
@@ -20,11 +20,11 @@ func TestUpgradeMarksDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	d = openOn(t, fs)
-	if err := d.Upgrade(t.Context()); err != nil {
-		t.Fatal(err)
+	if v := databaseOf(d).version(); v != baseVersion {
+		t.Errorf("the database has version %d, want %d", v, baseVersion)
 	}
 	d.Close()
-	if version, err := checkFormat(fs, "db"); err != nil || version != newestVersion {
-		t.Errorf("the directory is marked for version %d, %v, want %d", version, err, newestVersion)
+	if version, err := checkFormat(fs, "db"); err != nil || version != baseVersion {
+		t.Errorf("the directory is marked for version %d, %v, want %d", version, err, baseVersion)
 	}
 }

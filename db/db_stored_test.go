@@ -4,6 +4,7 @@ package db
 
 import (
 	"bytes"
+	"errors"
 	"reflect"
 	"testing"
 
@@ -43,7 +44,16 @@ func TestStoredForm(t *testing.T) {
 	stored(t, "voters on leases", votersRow{Old: []uint64{1}, New: []uint64{1, 2, 3}})
 	stored(t, "life of a node", liveness.Row{Inc: 1, State: liveness.Down, Why: "w", Cancelled: 2, Name: "a@b", Lock: liveness.Lock{Machine: "m", Path: "p", Mark: "k"}})
 	stored(t, "build of a node", buildRow{RAM: 1, Reads: 2})
-	stored(t, "version", versionRow{Now: 1, Next: 2, Since: 3, Founders: 4})
+	stored(t, "version without founders", versionRow{Now: 1, Next: 2, Since: 3})
+	var row etf.Map
+	for i, field := range []etf.Atom{"now", "next", "since", "founders"} {
+		row = append(row, etf.Pair{Key: field, Value: i + 1})
+	}
+	founders, err := etf.Marshal(row)
+	var version versionRow
+	if err := errors.Join(err, etf.Unmarshal(samples.Check(t, "version", founders), &version)); err != nil || version != (versionRow{1, 2, 3}) {
+		t.Errorf("a version with the number of founders is read as %+v, %v", version, err)
+	}
 	samples.Check(t, "envelope", appendEnvelope(nil, isFrame, 7, "a@b"))
 
 	var out bytes.Buffer

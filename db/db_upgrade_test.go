@@ -5,6 +5,7 @@ package db
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,42 +16,50 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
-// openAtVersion returns a new database that has the given version.
-func openAtVersion(t *testing.T, version int) *DB {
+func setVersion(t *testing.T, d *DB, version int) {
 	t.Helper()
-	d := openOn(t, vfs.NewMem())
 	update(t, d, func(tx *Tx) error { return versionTable.Put(tx, versionKey, versionRow{Now: version}) })
-	return d
 }
 
-// A backup of version 2 has a header that older builds refuse. Restoring it upgrades the database, but only if the
-// backup is complete.
+// A backup names the version of its database, so that a build which cannot read that refuses it.
 func TestBackupCarriesVersion(t *testing.T) {
-	for version, header := range map[int]string{txn.VersionHolds: "banyan db backup 1\n", txn.VersionShards: "banyan db backup 2\n",
-		txn.VersionSplits: "banyan db backup 3\n"} {
-		from := openAtVersion(t, version)
-		rows := table[string, int](t, from, "rows")
-		update(t, from, func(tx *Tx) error { return rows.Put(tx, "k", 7) })
-		var file bytes.Buffer
-		if err := from.Backup(t.Context(), &file); err != nil {
-			t.Fatal(err)
-		}
-		if !strings.HasPrefix(file.String(), header) {
-			t.Errorf("a backup of version %d begins with %.19q, want %q", version, file.String(), header)
-		}
-
-		to := openAtVersion(t, txn.VersionHolds)
-		err := to.Restore(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-1]))
-		if !errors.Is(err, ErrBackup) || databaseOf(to).version() != txn.VersionHolds {
-			t.Errorf("truncated backup of version %d: error %v, database version %d", version, err, databaseOf(to).version())
-		}
-		if err := to.Restore(t.Context(), &file); err != nil || databaseOf(to).version() != version {
-			t.Fatalf("backup of version %d: error %v, database version %d", version, err, databaseOf(to).version())
-		}
-		if got, _, err := table[string, int](t, to, "rows").Dirty(t.Context(), "k"); err != nil || got != 7 {
-			t.Errorf("restored row: got %d, %v, want 7", got, err)
-		}
+	var file bytes.Buffer
+	if err := openOn(t, vfs.NewMem()).Backup(t.Context(), &file); err != nil {
+		t.Fatal(err)
 	}
+	if header := fmt.Sprintf("banyan db backup %d\n", newestVersion); !strings.HasPrefix(file.String(), header) {
+		t.Errorf("the backup begins with %.19q, want %q", file.String(), header)
+	}
+	to := openOn(t, vfs.NewMem())
+	setVersion(t, to, txn.VersionHolds)
+	err := to.Restore(t.Context(), bytes.NewReader(file.Bytes()[:file.Len()-1]))
+	if !errors.Is(err, ErrBackup) || databaseOf(to).version() != txn.VersionHolds {
+		t.Errorf("truncated backup: error %v, database version %d", err, databaseOf(to).version())
+	}
+	if err := to.Restore(t.Context(), &file); err != nil || databaseOf(to).version() != newestVersion {
+		t.Errorf("whole backup: error %v, database version %d", err, databaseOf(to).version())
+	}
+}
+
+// A cluster whose database is below the base version raises it as it starts, although a member stays down.
+func TestStartRaisesVersionWithoutAllMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 3, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		update(t, p.dbs["n1@sim"], func(tx *Tx) error {
+			return errors.Join(versionTable.Delete(tx, versionKey), buildsTable.Delete(tx, databaseOf(p.dbs["n3@sim"]).member.number))
+		})
+		p.stop(p.names...)
+		p.start("n1@sim", "n2@sim")
+		update(t, p.dbs["n2@sim"], func(tx *Tx) error {
+			row, err := versionTable.Get(tx, versionKey)
+			if err == nil && row.Now != baseVersion {
+				t.Errorf("the version is %d, want %d", row.Now, baseVersion)
+			}
+			return err
+		})
+	})
 }
 
 // The tokens of a new database are higher than those of an earlier one, although its log is shorter. Seeding again, as

@@ -17,16 +17,10 @@ func (m *member) nextVersion(r versionRow, reads []int) versionRow {
 	return r.byClock(reads, wallclock.Of(m.node), time.Since(m.began) >= clockCheckTime)
 }
 
-// withoutWait is after for a caller that does not judge whether the day is over.
-func (r versionRow) withoutWait(reads []int) versionRow {
-	return r.byClock(reads, &wallclock.Clock{}, false)
-}
-
 // byClock is after, except that the day ends only on a clock that is trusted and checked.
 func (r versionRow) byClock(reads []int, clock *wallclock.Clock, trusted bool) versionRow {
 	next, end := r.after(reads, clock.Now()), time.Unix(r.Since, 0).Add(upgradeAfter)
-	founded := r.Founders > 0 && len(reads) >= r.Founders
-	if next.Now > r.Now && !founded && !(trusted && clock.Expired(end.UnixMicro(), upgradeAfter)) {
+	if next.Now > r.Now && !(trusted && clock.Expired(end.UnixMicro(), upgradeAfter)) {
 		return r
 	}
 	return next

@@ -26,7 +26,4 @@ func TestWrongClockDoesNotUpgrade(t *testing.T) {
 	if got := waiting.byClock(reads, &ahead, true); got.Now != 2 {
 		t.Errorf("a checked clock writes %+v after two days", got)
 	}
-	if got := (versionRow{Founders: 3}).withoutWait(reads); got.Now != 2 {
-		t.Errorf("the founders write %+v", got)
-	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 )
 
-// TestVersionRises: what all nodes can read is written after a day, and at once by those that begin a database; a
+// TestVersionRises: what all nodes can read is written after a day; a
 // node that goes back to an older build stops the clock.
 func TestVersionRises(t *testing.T) {
 	begin := time.Unix(1e9, 0)
@@ -32,9 +32,6 @@ func TestVersionRises(t *testing.T) {
 		{"for a day", waits, []int{1, 1, 2}, day, versionRow{Now: 1}},
 		{"one has gone back", waits, []int{1, 0, 1}, day, versionRow{}},
 		{"it never falls", versionRow{Now: 1}, []int{0}, day, versionRow{Now: 1}},
-		{"two of three founders", versionRow{Founders: 3}, []int{1, 1}, begin, versionRow{Founders: 3, Next: 1, Since: begin.Unix()}},
-		{"all founders", versionRow{Founders: 3, Next: 1, Since: begin.Unix()}, []int{1, 1, 1}, begin, versionRow{Now: 1}},
-		{"an old one among the founders", versionRow{Founders: 3}, []int{1, 0, 1}, begin, versionRow{}},
 	} {
 		if got := x.now.after(x.reads, x.at); got != x.want {
 			t.Errorf("%s: %+v, want %+v", x.what, got, x.want)

@@ -44,7 +44,7 @@ func (v *localView) getMany(ctx context.Context, keys [][]byte) (rows []farRow, 
 
 func (v *farView) changes(ctx context.Context, since state.Mark) state.Changed {
 	c, err := callPeer(ctx, v.s.m, v.node, changesCall{v.id, since})
-	if err != nil { // an older build, or too many keys for a message: the caller reads all rows
+	if err != nil { // too many keys for a message: the caller reads all rows
 		return state.Changed{}
 	}
 	return c

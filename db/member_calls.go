@@ -16,7 +16,6 @@ import (
 
 func init() {
 	banyan.RegisterCall[helloCall]("banyan_db_hello")
-	banyan.RegisterCall[joinCall]("banyan_db_join")
 	banyan.RegisterCall[readingJoinCall]("banyan_db_join_reading")
 	banyan.RegisterCall[proposeCall]("banyan_db_propose")
 	banyan.RegisterCall[indexCall]("banyan_db_index")
@@ -285,12 +284,6 @@ func (helloCall) Call(d *rpcServer, _ *banyan.Self) (helloAnswer, error) {
 	return helloAnswer{cluster, number}, nil
 }
 
-// joinCall asks for a number in the database that the node serves.
-type joinCall struct {
-	Name  banyan.Atom
-	Store uint64
-}
-
 // joinAnswer is the number, and who is there.
 type joinAnswer struct {
 	Cluster, Number uint64
@@ -298,12 +291,8 @@ type joinAnswer struct {
 	Names           []banyan.Atom
 }
 
-// Call implements banyan.Query.
-func (m joinCall) Call(d *rpcServer, self *banyan.Self) (joinAnswer, error) {
-	return readingJoinCall{m.Name, m.Store, txn.VersionFirst}.Call(d, self)
-}
-
-// readingJoinCall is a joinCall that says what the node can read; see versionTable.
+// readingJoinCall asks for a number in the database that the node serves, and says what the caller can read; see
+// versionTable.
 type readingJoinCall struct {
 	Name  banyan.Atom
 	Store uint64

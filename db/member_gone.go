@@ -43,7 +43,7 @@ func (b *cleanup) look(rows []nodeRow) {
 	}
 	b.next = time.Now().Add(cleanupEvery)
 	var dead, old []nodeRow
-	gone, seals := 0, b.m.db.version() >= txn.VersionHolds
+	gone := 0
 	b.mu.Lock()
 	for _, r := range slices.Backward(rows) { // the newest first
 		if r.state != placement.Gone {
@@ -53,7 +53,7 @@ func (b *cleanup) look(rows []nodeRow) {
 			b.seen[r.number] = time.Now()
 		}
 		if gone++; !b.done[r.store] {
-			if r.ram == 0 || seals && time.Since(b.seen[r.number]) >= goneFor {
+			if r.ram == 0 || time.Since(b.seen[r.number]) >= goneFor {
 				dead = append(dead, r)
 			}
 		} else if gone > goneRows {
@@ -85,7 +85,7 @@ func (b *cleanup) sessions(ctx context.Context, dead []nodeRow) error {
 	for _, r := range dead {
 		stores[r.store] = true
 	}
-	err := d.endSessions(ctx, func(s txn.Session) bool { return stores[storeOf(s)] }, d.version() >= txn.VersionHolds)
+	err := d.endSessions(ctx, func(s txn.Session) bool { return stores[storeOf(s)] }, true)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,6 @@ type roster struct {
 	rows     []nodeRow
 	since    time.Time             // no node has joined
 	profiles map[uint64]profileRow // of the processes that rows name
-	version  int
 	layout   layoutRow
 
 	// modern says that all nodes that are up have a profile. Until then, replicas are placed and heartbeats are sent as
@@ -89,7 +88,6 @@ func (m *member) roster() *roster {
 		r.rows, err = nodesIn(m.ctx, v)
 		return errors.Join(err,
 			inView(m.ctx, profilesTable, v, func(p Row[uint64, profileRow], _ uint64) { r.profiles[p.Key] = p.Value }),
-			inView(m.ctx, versionTable, v, func(p Row[string, versionRow], _ uint64) { r.version = p.Value.Now }),
 			inView(m.ctx, layoutTable, v, func(p Row[string, layoutRow], _ uint64) { r.layout = p.Value }))
 	})
 	if err != nil {

@@ -49,7 +49,7 @@ type Options struct {
 	// evenly over the machines, as far as the zones allow. It applies while all nodes that store rows have a Machine.
 	Machine string
 	// NoReplicas says that the node stores no rows and does not vote, so that its loss costs no quorum. It reads and
-	// writes through other nodes, and keeps a copy of the catalog. It needs all nodes to be newer than f29c4384.
+	// writes through other nodes, and keeps a copy of the catalog.
 	NoReplicas bool
 	// OnDamage, if set, is called when a damaged file is found, and at each step of the repair, also during Start. It
 	// must not block or close the database. See [ErrDamaged].
@@ -147,9 +147,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err != nil {
 		return nil, err
 	}
-	if create {
-		m.founders = max(expected(o), 1)
-	}
+	m.created = create
 	if err := m.serve(create); err != nil {
 		return nil, fmt.Errorf("db: %w", err)
 	}
@@ -159,7 +157,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err := m.startLease(); err != nil {
 		return nil, err
 	}
-	if m.founders > 0 || m.joined {
+	if m.created || m.joined {
 		m.copied(ctx)
 	}
 	d.seal()
@@ -368,11 +366,8 @@ func (m *member) creates(empty map[banyan.Atom]bool) bool {
 func (m *member) join(ctx context.Context, name banyan.Atom) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	to, me := banyan.At[*rpcServer](rpcName, name), joinCall{m.node.Name(), m.db.log().ID()}
-	a, err := banyan.Call(m.node.Context(ctx), to, readingJoinCall{me.Name, me.Store, newestVersion})
-	if errors.Is(err, banyan.ErrNotUnderstood) { // an older build
-		a, err = banyan.Call(m.node.Context(ctx), to, me)
-	}
+	to := banyan.At[*rpcServer](rpcName, name)
+	a, err := banyan.Call(m.node.Context(ctx), to, readingJoinCall{m.node.Name(), m.db.log().ID(), newestVersion})
 	if err != nil {
 		return fmt.Errorf("db: node %s: %w", name, err)
 	}
@@ -482,7 +477,7 @@ func (m *member) begin(ctx context.Context) error {
 		switch {
 		case err == nil:
 			m.db.later(m.db.forgetSessions) // groups that have no majority now do not hold up the start
-			return nil
+			return m.db.markFormat(baseVersion)
 		case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrConflict), ctx.Err() != nil:
 			return err
 		}

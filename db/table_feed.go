@@ -11,7 +11,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/internal/align"
 )
 
 const (
@@ -22,8 +21,6 @@ const (
 	tokenPause = 50 * time.Millisecond
 	// blindPoll is the time between two notices where there are no tokens.
 	blindPoll = time.Second
-	// oldLeaderPolls is after how many of those a leader of an older release is asked again.
-	oldLeaderPolls = 10
 )
 
 // feeds has a feed for each table that has subscribers on this node.
@@ -135,15 +132,6 @@ func (f *feed) follow(ctx context.Context, layout *txn.Layout, group uint64, pro
 		a, err := f.db.askToken(ctx, q)
 		wait := tokenPoll
 		switch {
-		case errors.Is(err, banyan.ErrNotUnderstood):
-			answered()
-			for range oldLeaderPolls {
-				if err := f.db.rest(ctx, align.From(time.Now(), blindPoll)); err != nil { // together with the other groups
-					return err
-				}
-				f.changes.tell()
-			}
-			wait = 0
 		case err != nil:
 			wait = min(tokenPause<<min(failures, 6), tokenPoll) - tokenPause
 			failures++

@@ -31,8 +31,8 @@ type Changed struct {
 //
 // Notifications are merged: the next one is held back until the process has reached the previous one. One may also
 // arrive without a change, for example after a failover. Changes that are made while this node has no quorum are
-// reported when it has one again. On PostgreSQL, and while a node of an older release leads a part of the table, a
-// notification arrives every second, whether or not anything has changed.
+// reported when it has one again. On PostgreSQL, a notification arrives every
+// second, whether or not anything has changed.
 //
 // The subscription lasts until stop is called, the process exits, or the database is closed, which sends a final
 // notification. One that is already in the mailbox stays there.

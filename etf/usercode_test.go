@@ -55,7 +55,7 @@ func TestMethodsPanic(t *testing.T) {
 	}
 	decodeFails[brittle](t, 1, "etf: etf.brittle: UnmarshalTerm: it panicked: no value")
 	decodeFails[letter](t, Tuple{Atom("letter"), "a"}, "etf: etf.letter.Text: UnmarshalText: it panicked: no value")
-	var none *brittleError
+	var none error = (*brittleError)(nil)
 	for _, err := range []error{brittleError{}, fmt.Errorf("x: %w", none), errors.Join(brittleError{})} {
 		var back error
 		if data, failed := Marshal(errorField{err}); failed != nil {

@@ -81,7 +81,7 @@ func (a *activation) hostMachine() {
 
 // storesUnentered reports whether the store keeps store.Record.Unentered.
 func (m *hostedMachine) storesUnentered() bool {
-	return len(m.a.d.stores) == 0 && m.a.asTarget().upgraded()
+	return len(m.a.d.stores) == 0
 }
 
 // startsInConstructor reports whether the machine starts in the constructor's turn. A turn of its own would count as a

@@ -89,7 +89,6 @@ const (
 const (
 	maxOutcome       = 1 << 20
 	maxInlineOutcome = 1 << 10
-	maxLegacyOutcome = 256
 	maxInlineCalls   = 32 << 10 // bytes in one record
 	maxRepeats       = 1000     // that wait for one call
 )
@@ -490,13 +489,6 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 	}
 	r.put(receipt)
 	r.keepForWork(c, receipt)
-	if c.stableID != "" { // for a holder or a caller of release f29c4384, during a rolling update
-		receipt.ID, receipt.Detail = c.legacyReceiptID(), ""
-		if len(outcome) > maxLegacyOutcome {
-			receipt.Outcome = unknownOutcome
-		}
-		r.put(receipt)
-	}
 }
 
 func (r *receipts) put(receipt store.Receipt) {

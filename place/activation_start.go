@@ -77,7 +77,7 @@ func (st *startup) load(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}
-	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
+	if a.kind == nil && a.format.mayHaveTables() {
 		a.tenure.store.Sweep()
 	}
 	if err := st.completeIndexes(ctx); err != nil {

@@ -331,7 +331,7 @@ func (a *activation) complete() error {
 
 // target describes the store for the state of the open turn.
 func (a *activation) target() codec.Target {
-	to := codec.Target{Limit: math.MaxInt, Legacy: !a.format.db.Upgraded(), RowSize: a.entry.ElementSize}
+	to := codec.Target{Limit: math.MaxInt, RowSize: a.entry.ElementSize}
 	if len(a.d.stores) == 0 {
 		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders.all()) - a.work().itemsSize - a.record.Calls.Size() -
 			len(a.d.indexes)*store.IndexEntrySize

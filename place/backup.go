@@ -14,13 +14,6 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// BackupKinds returns the number of entities of each kind in a backup written by [db.DB.Backup]. For entities that
-// had not been migrated, the kind name is cut off at its first colon. It returns [db.ErrBackup] if the backup is
-// damaged.
-//
-// Deprecated: Only the banyan command needs it. Run "banyan backup kinds", or use [ReadBackup] to read a kind.
-func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
-
 // ReadBackup returns an iterator over the entities of a kind in a backup written by [db.DB.Backup], in key order.
 // If match is not nil, only the keys for which it returns true are included. ReadBackup does not need a running
 // node.

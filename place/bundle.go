@@ -39,19 +39,14 @@ func unbundled(placed []Placed) (list []Placed) {
 }
 
 // Declared reports whether the node of ctx was started with a kind, singleton, tree or job type of the given name.
-//
-// Deprecated: Only package workflow needs it. Join the declarations that must start together with [Bundle]. A call to
-// one that the node was started without fails with [ErrNotStarted].
-func Declared(ctx context.Context, name string) bool {
+func (internals) Declared(ctx context.Context, name string) bool {
 	p, ok := placers.Load(banyan.NodeOf(ctx))
 	return ok && (p.(*Placer).office.jobs[name] != nil || p.(*Placer).office.receivers[name] != nil)
 }
 
 // Defaults combines opts into one option whose settings later options can override without a warning. It applies to
 // any declaration.
-//
-// Deprecated: Only package workflow needs it. Pass the options themselves, and omit those that the caller has set.
-func Defaults(opts ...Option) Option {
+func (internals) Defaults(opts ...Option) Option {
 	return option{"", func(d *declaration) {
 		given := d.given
 		for _, o := range opts {

@@ -100,7 +100,7 @@ func (p *Placer) identify(ctx context.Context, to turn.Address, deadline time.Ti
 	}
 	who, err := banyan.Call(ctx, At(to.PID.Node).at, m, banyan.Timeout(time.Until(deadline)))
 	switch {
-	case errors.Is(err, banyan.ErrNoProcess), errors.Is(err, banyan.ErrNotUnderstood): // no placer, or an older build
+	case errors.Is(err, banyan.ErrNoProcess): // no placer
 		return callee{}, nil
 	case err != nil:
 		return who, fmt.Errorf("place: identify the destination: %w", err)

@@ -154,7 +154,8 @@ func (c *cause) id() string {
 	return c.item
 }
 
-// legacyID is the id by which release f29c4384 derives. It depends on the message, and so on the build of the caller.
+// legacyID is the id from which those of stored receipts without a stableID derive. It depends on the message, and so
+// on the build of the caller.
 func (c *cause) legacyID() string {
 	if c.call != nil {
 		return c.call.legacyReceiptID() + c.call.digest
@@ -322,7 +323,7 @@ func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntr
 // Stamp implements turn.Cause.
 func (c *cause) Stamp(ctx context.Context, to turn.Address, query any, deadline time.Time) (turn.Ticket, error) {
 	p := c.a.tenure.p
-	if ofPlace(query) || !p.mayBePlaced(to) || !p.store.Upgraded() || !c.mayRerun() {
+	if ofPlace(query) || !p.mayBePlaced(to) || !c.mayRerun() {
 		return nil, nil
 	}
 	who, err := p.identify(ctx, to, deadline)

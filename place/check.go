@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
@@ -120,26 +119,12 @@ func (c *checker) declaration(d *declaration, name string, processes []string) e
 		return nil
 	}
 	for _, process := range processes {
-		err := c.db.Records(c.ctx, process, entities, func(s store.Stored) {
-			if !entities || !c.shared(name, s.Key) {
-				c.record(f, process, s)
-			}
-		})
+		err := c.db.Records(c.ctx, process, entities, func(s store.Stored) { c.record(f, process, s) })
 		if err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// shared reports whether a key is that of another kind in the old table, as "draft:7" of "order" beside "order:draft".
-func (c *checker) shared(kind, key string) bool {
-	for _, other := range c.kinds {
-		if len(other) > len(kind) && strings.HasPrefix(kind+":"+key, other+":") && !c.db.Upgraded() {
-			return true
-		}
-	}
-	return false
 }
 
 func (c *checker) record(f *format, name string, s store.Stored) {

@@ -30,7 +30,6 @@ type client struct {
 	seeds    []banyan.Atom
 	caller   caller
 	watching subscriptions
-	upgraded atomic.Bool  // see store.DB.Upgraded
 	used     atomic.Int64 // when, in nanoseconds of Unix time
 
 	mu      sync.Mutex
@@ -106,11 +105,11 @@ type pingQuery struct{}
 
 type memberInfo struct {
 	Members  []banyan.Atom
-	Upgraded bool
+	Upgraded bool // always true: a client of the previous release sends no stamps without it
 }
 
 func (pingQuery) Call(s *remoteServer, _ *banyan.Self) (memberInfo, error) {
-	info := memberInfo{Upgraded: s.p.store.Upgraded()}
+	info := memberInfo{Upgraded: true}
 	for m := range s.p.cluster.Members() {
 		if m.Usable() {
 			info.Members = append(info.Members, m.Name)
@@ -120,9 +119,6 @@ func (pingQuery) Call(s *remoteServer, _ *banyan.Self) (memberInfo, error) {
 }
 
 func (c *client) learn(info memberInfo) {
-	if info.Upgraded {
-		c.upgraded.Store(true)
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(info.Members) > len(c.members)/2 { // else that member may be the one that is cut off

@@ -75,10 +75,8 @@ func parseLetterID(id string) (l store.Letter, err error) {
 	return l, fmt.Errorf("%w: invalid id %q: take it from the list", ErrNoDeadLetter, id)
 }
 
-// DeadLetters returns an iterator over the dead letters of the whole cluster. See [Remote.DeadLetters].
-//
-// Deprecated: Use At(node.Name()).DeadLetters.
-func (p *Placer) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
+// deadLetters returns an iterator over the dead letters of the whole cluster. See [Remote.DeadLetters].
+func (p *Placer) deadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return lettersBy(func(after string) ([]DeadLetter, error) { return p.letters(ctx, after) })
 }
 
@@ -120,24 +118,10 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	return list, err
 }
 
-// RetryDeadLetter schedules the dead letter with the given ID to run again. See [Remote.RetryDeadLetter].
-//
-// Deprecated: Use At(node.Name()).RetryDeadLetter, which is recorded in the audit trail.
-func (p *Placer) RetryDeadLetter(ctx context.Context, id string) error {
-	return p.resolve(ctx, id, true)
-}
-
-// DiscardDeadLetter deletes the dead letter with the given ID. See [Remote.DiscardDeadLetter].
-//
-// Deprecated: Use At(node.Name()).DiscardDeadLetter, which is recorded in the audit trail.
-func (p *Placer) DiscardDeadLetter(ctx context.Context, id string) error {
-	return p.resolve(ctx, id, false)
-}
-
 func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	l, err := parseLetterID(id)
 	if err != nil && id != "" && !strings.Contains(id, ".") { // as JobID and the log have it
-		for letter, failed := range p.DeadLetters(ctx) {
+		for letter, failed := range p.deadLetters(ctx) {
 			if failed != nil {
 				return failed
 			} else if strings.HasPrefix(letter.ID, id+".") {

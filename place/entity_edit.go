@@ -197,7 +197,7 @@ type setQuery struct {
 
 func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (string, error) {
-		if err := errors.Join(checkReplaceable(m.Kind), l.checkReadable(), checkKey(m.Kind, m.Replace.Key)); err != nil {
+		if err := errors.Join(checkReplaceable(m.Kind), l.kind.d.checkReadable(), checkKey(m.Kind, m.Replace.Key)); err != nil {
 			return "", err
 		}
 		_, json, err := l.parse(ctx, m.Replace.JSON) // before the entity is stopped for nothing
@@ -211,15 +211,8 @@ func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 		if err == nil && needed {
 			_, err = callShard(ctx, l.shardOf(m.Replace.Key), m.Replace, banyan.Timeout(leaveTime))
 		}
-		return versionOf(json), olderHolder(err)
+		return versionOf(json), err
 	})
-}
-
-func olderHolder(err error) error {
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return errors.New("the node of the key runs an older build: finish the update first")
-	}
-	return err
 }
 
 // parse returns the state that JSON describes, and the JSON that Get would return for it.

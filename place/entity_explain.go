@@ -51,10 +51,8 @@ type EntityInfo struct {
 	LastErrorAt time.Time
 }
 
-// Entity returns the location and status of an entity. See [Remote.Entity].
-//
-// Deprecated: Use At(node.Name()).Entity.
-func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
+// describeEntity returns the location and status of an entity. See [Remote.Entity].
+func (p *Placer) describeEntity(ctx context.Context, kind, key string) (EntityInfo, error) {
 	if k := p.kindNamed(kind); k != nil {
 		return k.describe(p.node.Context(ctx), key)
 	}
@@ -240,7 +238,7 @@ func (m entityQuery) Call(s *remoteServer, self *banyan.Self) (EntityInfo, error
 	s.p.work.Go(func() {
 		ctx, cancel := context.WithTimeout(s.p.node.Context(s.p.life), patience)
 		defer cancel()
-		i, err := s.p.Entity(ctx, m.Kind, m.Key)
+		i, err := s.p.describeEntity(ctx, m.Kind, m.Key)
 		if err != nil {
 			_ = later.Fail(err) // nobody may wait any more
 			return

@@ -129,10 +129,8 @@ func colder(a, b HotEntity) int {
 	return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue), strings.Compare(a.Key, b.Key))
 }
 
-// AllEntities returns the entity statistics of all nodes. See [Remote.AllEntities].
-//
-// Deprecated: Use At(node.Name()).AllEntities.
-func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
+// allEntities returns the entity statistics of all nodes. See [Remote.AllEntities].
+func (p *Placer) allEntities(ctx context.Context, hottest int) EntityReport {
 	ctx, cancel := context.WithTimeout(p.node.Context(ctx), figuresTime)
 	defer cancel()
 	r := EntityReport{List: p.Entities(ctx, hottest)}
@@ -192,7 +190,7 @@ func (m figuresQuery) Call(s *remoteServer, self *banyan.Self) (EntityReport, er
 	s.p.work.Go(func() {
 		ctx := s.p.node.Context(s.p.life)
 		if m.All {
-			_ = later.Reply(s.p.AllEntities(ctx, m.Hottest)) // nobody may wait any more
+			_ = later.Reply(s.p.allEntities(ctx, m.Hottest)) // nobody may wait any more
 			return
 		}
 		_ = later.Reply(EntityReport{List: s.p.Entities(ctx, m.Hottest)}) // likewise

@@ -56,7 +56,7 @@ const (
 // because they may be lost with a node that has just failed.
 func byName[S any](ctx context.Context, l *localKind, key string, a banyan.Attempt) banyan.Trial[S] {
 	node, ok := l.shardOf(key).whereIs()
-	if !ok || node == l.p.node.Name() || !l.p.reaches(node) || !l.visited() || !l.p.store.Upgraded() {
+	if !ok || node == l.p.node.Name() || !l.p.reaches(node) || !l.visited() {
 		return nil
 	}
 	name := registeredName(l.uniqueName(key))

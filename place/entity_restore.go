@@ -134,7 +134,7 @@ func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, er
 				reply.LogMissing, err = l.lostLogMeanwhile(ctx, key, m.Restore.Backup.LogEnds)
 			}
 		}
-		return reply, olderHolder(err)
+		return reply, err
 	})
 }
 

@@ -133,7 +133,7 @@ func (m restoreLogQuery) Call(s *remoteServer, self *banyan.Self) (bool, error) 
 			return false, err
 		}
 		_, err := callShard(ctx, l.shardOf(m.Put.Key), m.Put, banyan.Timeout(leaveTime))
-		return true, olderHolder(err)
+		return true, err
 	})
 }
 
@@ -158,11 +158,11 @@ func (m putEntriesBack) Call(s *shard, self *banyan.Self) (bool, error) {
 	return false, nil
 }
 
-// hasOrphanedLog reports whether the key, which does not exist, has log entries that no deletion has hidden. Release
-// f29c4384 leaves them.
+// hasOrphanedLog reports whether the key, which does not exist, has log entries that no deletion has hidden. A
+// deletion by a build without logs leaves them.
 func (st *startup) hasOrphanedLog(ctx context.Context) (bool, error) {
 	a := st.a
-	if a.kind == nil || len(a.d.logs) == 0 || !a.kind.space.Indexed() {
+	if a.kind == nil || len(a.d.logs) == 0 {
 		return false, nil
 	}
 	return a.tenure.store.HasUncutEntries(ctx, a.key)

@@ -32,8 +32,8 @@ func init() {
 // A temporary error is not stored as the reply for a [Once] key, so a repeated call runs the handler again.
 // service.Answer responds with 503, unless service.Error has declared a status for the error.
 //
-// To keep the mark when you wrap the result, use %w. The error's text ends in " [banyan:temporary]", so that nodes
-// running earlier releases recognize it.
+// To keep the mark when you wrap the result, use %w. The error's text ends in " [banyan:temporary]", so that the mark
+// survives where only the text arrives.
 func Temporary(err error) error {
 	if err == nil {
 		return nil

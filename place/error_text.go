@@ -5,7 +5,6 @@ package place
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,10 +19,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// This file is for nodes and receipts of earlier releases, and for Erlang, which know an error only by its text.
-
-// unknownWork matches the answer of an earlier release to a post or a job that it does not know.
-var unknownWork = regexp.MustCompile(`^node \S+ (?:has not registered the cast "|does not declare this job: )`)
+// This file is for errors that are known only by their text: those of receipts that were stored without a class, those
+// of Erlang, and those that a handler has flattened.
 
 // verdictOfText judges an error that has come without a verdict, as if it wrapped the errors that it mentions.
 func verdictOfText(text string) failure.Verdict {
@@ -39,7 +36,7 @@ func verdictOfText(text string) failure.Verdict {
 		causes = append(causes, banyan.Nested(&banyan.ProcessError{Delivered: true}))
 	case mentions(store.ErrCommitRefused.Error()) && !strings.Contains(text, string(failure.MarkUnavailable)):
 		return refusedCommit
-	case mentions("the transaction was overtaken by others"): // the text of earlier releases
+	case mentions("the transaction was overtaken by others"): // as stored receipts have it
 		causes = append(causes, db.ErrConflict)
 	}
 	others := []error{db.ErrConflict, db.ErrTooLarge, ErrStateTooLarge, ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused}
@@ -63,8 +60,8 @@ func verdictOfText(text string) failure.Verdict {
 	return verdictOf(err)
 }
 
-// portable returns a handler's error such that earlier releases find it temporary if this one does. It adds a mark to
-// the text of an error that only its type gives away.
+// portable returns a handler's error such that it stays temporary where only its text arrives. It adds a mark to the
+// text of an error that only its type gives away.
 func portable(err error) error {
 	form, ok := typereg.Errors()
 	here := classify(err)

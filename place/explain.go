@@ -53,10 +53,8 @@ type Candidate struct {
 	Why string
 }
 
-// Explain reports where the named process runs and why. See [Remote.Explain].
-//
-// Deprecated: Use At(node.Name()).Explain.
-func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) {
+// explain reports where the named process runs and why. See [Remote.Explain].
+func (p *Placer) explain(ctx context.Context, name string) (Explanation, error) {
 	if t, child, ok := p.treeOf(name); ok {
 		if k := p.kindOf(t, child); k != nil {
 			i, err := k.describe(p.node.Context(ctx), child)
@@ -91,17 +89,13 @@ func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) 
 	return e, nil
 }
 
-// Stop gracefully stops the named tree or children. See [Remote.Stop].
-//
-// Deprecated: Use At(node.Name()).Stop, which is recorded in the audit trail.
-func (p *Placer) Stop(ctx context.Context, name string) error {
+// stopNamed gracefully stops the named tree or children. See [Remote.Stop].
+func (p *Placer) stopNamed(ctx context.Context, name string) error {
 	return p.tell(ctx, name, (*Supervisor).Stop)
 }
 
-// Restart restarts the named tree or children. See [Remote.Restart].
-//
-// Deprecated: Use At(node.Name()).Restart, which is recorded in the audit trail.
-func (p *Placer) Restart(ctx context.Context, name string) error {
+// restartNamed restarts the named tree or children. See [Remote.Restart].
+func (p *Placer) restartNamed(ctx context.Context, name string) error {
 	return p.tell(ctx, name, (*Supervisor).Restart)
 }
 
@@ -183,11 +177,11 @@ func (m askQuery) do(p *Placer) (e Explanation, err error) {
 	defer cancel()
 	switch m.What {
 	case askExplain:
-		e, err = p.Explain(ctx, m.Name)
+		e, err = p.explain(ctx, m.Name)
 	case askStop:
-		err = p.Stop(ctx, m.Name)
+		err = p.stopNamed(ctx, m.Name)
 	case askRestart:
-		err = p.Restart(ctx, m.Name)
+		err = p.restartNamed(ctx, m.Name)
 	default:
 		err = errors.New("place: unknown request: this node runs an older build")
 	}

@@ -66,7 +66,7 @@ func (l *localKind) startExport(ctx context.Context) *io.PipeReader {
 }
 
 func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
-	if err := l.checkReadable(); err != nil {
+	if err := l.kind.d.checkReadable(); err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(w, 64<<10)

@@ -92,14 +92,6 @@ func (f *format) builds() (list []store.Build) {
 	return list
 }
 
-func (f *format) checkUpgraded(s *storedType) error {
-	if s.typ == nil || s.typ.Table() == "" || f.db.Upgraded() {
-		return nil
-	}
-	return fmt.Errorf("%s: field %s: a place.Map needs database version 2: update all nodes without it, and run "+
-		"\"banyan db upgrade\"", s.title, s.typ.Table())
-}
-
 // mayHaveTables reports whether this or an earlier build stores rows of a place.Map.
 func (f *format) mayHaveTables() bool {
 	s := f.state
@@ -144,9 +136,6 @@ func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
 		return s.(*storedType), nil
 	}
 	s, err := f.d.checkState(t, store.SchemaKey{Owner: f.owner, Part: "state " + t.String()}, f.reportLossy)
-	if err == nil {
-		err = f.checkUpgraded(s)
-	}
 	if err == nil {
 		err = wait(func(ctx context.Context) error { return f.db.RecordSchemas(ctx, []store.Build{s.build(f.name)}) })
 	}

@@ -256,7 +256,7 @@ func (internals) DeriveID(ctx context.Context, name string) (string, error) {
 		return "", nil
 	}
 	sort := digestOf(root, "derived", name)
-	if err := added.admit(ctx, sort); err != nil && !InTurn(ctx) {
+	if err := added.admit(ctx, sort); err != nil && !inSavedTurn(ctx) {
 		return "", err
 	}
 	return added.nextWith(ctx, sort)

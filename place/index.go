@@ -212,8 +212,6 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 			err = d.checkReadable()
 		case !d.saving.gated():
 			err = errors.New("it needs place.Transactional or place.Saved, so that a turn which cannot be indexed fails")
-		case !p.store.Upgraded():
-			err = errors.New(`it needs database version 2: update all nodes without it, and run "banyan db upgrade"`)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("index %q: %w", x.name, err)
@@ -262,7 +260,7 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 		return nil
 	}
 	// The data stays the same, so its values in the unique indexes of other builds do too. Those keep their claims,
-	// because a node of release 00f144bd takes a value without a claim for free.
+	// because those builds may still run.
 	for _, x := range a.record.Index {
 		if x.Unique() && a.d.indexByID(x.Index) == nil {
 			r.Index = append(r.Index, x)
@@ -286,12 +284,6 @@ const (
 
 // backfill loads the records that lack entries of the kind's indexes, until none does.
 func (w *wakeups) backfill(ctx context.Context) error {
-	l := w.s.local
-	select {
-	case <-l.space.Migrated():
-	case <-ctx.Done():
-		return nil
-	}
 	for pass := 1; ; pass++ {
 		missing, err := w.s.tenure.store.Backfill(ctx, func(keys []string) { w.wake(ctx, keys) })
 		if missing == 0 && err == nil || !pace.Sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {

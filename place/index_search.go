@@ -5,7 +5,6 @@ package place
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -50,7 +49,7 @@ func (s indexSearch) matches(key string) bool {
 	return (s.Group == "" || group == s.Group) && strings.HasPrefix(name, s.NamePrefix)
 }
 
-// searchQuery is not a field of rowsQuery, because an earlier release would ignore that, and return the wrong rows.
+// searchQuery is a rowsQuery with a search.
 type searchQuery struct {
 	Page   rowsQuery
 	Search indexSearch
@@ -73,11 +72,7 @@ func readRows(ctx context.Context, r reader, q rowsQuery, search *indexSearch) (
 	if l, ok := r.(*localKind); ok {
 		return l.search(ctx, q, *search)
 	}
-	page, err := ask(ctx, r.(clientKind).client, searchQuery{q, *search}, patience)
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		err = fmt.Errorf("%w: a node runs an earlier release: update all nodes", ErrIndexIncomplete)
-	}
-	return page, err
+	return ask(ctx, r.(clientKind).client, searchQuery{q, *search}, patience)
 }
 
 // searcher is the state of one search.

@@ -50,6 +50,18 @@ func (internals) StopOutboxes(p *Placer) {
 // Classify returns what an error means.
 func (internals) Classify(err error) failure.Verdict { return classify(err) }
 
+// BackupKinds returns the number of entities of each kind in a backup. For entities that had not been migrated, the
+// kind name is cut off at its first colon. It returns [db.ErrBackup] if the backup is damaged.
+func (internals) BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
+
+// InTurn reports whether a [Post] with ctx commits with a turn.
+func (internals) InTurn(ctx context.Context) bool { return inSavedTurn(ctx) }
+
+// Move is [Remote.Move] without the commit of an audit record, for tests that count or schedule commits.
+func (internals) Move(ctx context.Context, p *Placer, name string, to banyan.Atom) error {
+	return p.move(ctx, name, to)
+}
+
 // PausedBackup returns a backup that is like r, except that AllWork is paused in it.
 func (internals) PausedBackup(r io.Reader) (io.Reader, error) { return store.PausedBackup(r, AllWork) }
 
@@ -83,7 +95,7 @@ func (internals) MoveProcess(ctx context.Context, p *Placer, name string) error 
 	if k := p.kindNamed(kind); k != nil {
 		return k.Move(ctx, p.kinds[k].tree.shardOf(key).part.Number, p.node.Name())
 	}
-	return p.Move(ctx, name, p.node.Name())
+	return p.move(ctx, name, p.node.Name())
 }
 
 // ShardOf is Kind.ShardOf in the cluster of p. It reports whether p has the kind.
@@ -95,8 +107,8 @@ func (internals) ShardOf(p *Placer, kind, key string) (int, bool) {
 	return p.kinds[k].tree.shardOf(key).part.Number, true
 }
 
-// LeaveAttemptRow writes, for a test, what release cf9841e8 leaves when its node dies during the first reminder of an
-// entity. In an export_test.go it would make Go compile package service a second time.
+// LeaveAttemptRow writes, for a test, the row of the family "attempt" that counts the deaths of nodes during the first
+// reminder of an entity. In an export_test.go it would make Go compile package service a second time.
 func (internals) LeaveAttemptRow(self *banyan.Self, deaths int) {
 	a := activationOf(self)
 	row := store.Item{ID: a.reminderKey(a.reminders.all()[0]), Run: "earlier", Deaths: deaths}

@@ -181,7 +181,7 @@ func (r *jobRunner) whenStarted(run queue.Run, started func()) (wait func()) {
 		if e, local := run.Local.(*execution); local {
 			_ = e.stepped.Wait(r.o.life) // the node may be stopping
 		} else {
-			r.await(run, runJob{Stepped: true, Unsaved: true}) // an earlier release must not take the trail for stored
+			r.await(run, runJob{Stepped: true, Unsaved: true}) // the worker must not take the trail for stored
 		}
 		started()
 	})
@@ -305,9 +305,6 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 // countSetback is courier.failed for a job whose function has returned an error.
 func (r *jobRunner) countSetback(c *courier, item *store.Item, result jobResult) (wait time.Duration, dead bool) {
 	s := result.Setback
-	if unknownWork.MatchString(s.Text) {
-		s = waitForBuild(s.Text)
-	}
 	if s.Polls() {
 		if !result.Idle { // a restored job may poll more or less often before it adds its work
 			item.Rounds++

@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -21,7 +22,7 @@ const maxJobError = 16 << 10
 
 // encodeJobError returns nil if only the text of the error can be kept.
 func encodeJobError(err error) (encoded []byte) {
-	_ = guard.Call(func() { encoded, _ = Encode(err) }) // a method of err may panic
+	_ = guard.Call(func() { encoded, _ = itemcodec.Encode(err) }) // a method of err may panic
 	if len(encoded) > maxJobError {
 		return nil
 	}
@@ -31,7 +32,7 @@ func encodeJobError(err error) (encoded []byte) {
 // reportedError returns the error for OnFailure. It is decoded even on the node of the attempt, so that programs do not
 // come to rely on its type.
 func reportedError(job store.Item, result jobResult) error {
-	err, undecodable := Decode[error](result.Error)
+	err, undecodable := itemcodec.Decode[error](result.Error)
 	if undecodable != nil || err == nil {
 		err = failure.Also(errors.New(job.Error), job.ErrorCode)
 	}

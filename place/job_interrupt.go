@@ -29,10 +29,9 @@ func (c *courier) Revoke(job string, run queue.Run) {
 	}
 	o.spawn(func() {
 		for tries := 1; tries <= maxInterruptTries; tries++ {
-			found, err := banyan.Call(o.context, At(run.Node).at, interruptJob{run.ID})
-			// A worker may not have received the job yet. An older build cannot interrupt it.
-			done := found || errors.Is(err, banyan.ErrNotUnderstood)
-			if done || !pace.Sleep(c.Context(), backoff(tries, retry.FirstPause, time.Second)) {
+			found, _ := banyan.Call(o.context, At(run.Node).at, interruptJob{run.ID})
+			// A worker may not have received the job yet.
+			if found || !pace.Sleep(c.Context(), backoff(tries, retry.FirstPause, time.Second)) {
 				return
 			}
 		}

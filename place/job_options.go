@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/place/internal/permit"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -98,7 +99,7 @@ func LimitBy[T any](key func(T) string, n int) Option {
 		d.job.tenant = func(data []byte) (_ string, err error) {
 			defer guard.Catch(&err, "the key function of LimitBy")
 			var arg T
-			if err := decodeItem(data, reflect.ValueOf(&arg)); err != nil {
+			if err := itemcodec.DecodeValue(data, reflect.ValueOf(&arg)); err != nil {
 				return "", err
 			}
 			k := key(arg)
@@ -124,7 +125,7 @@ func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M)
 		d.job.onFailure = func(ctx context.Context, data []byte, cause error) (_ store.Item, err error) {
 			defer guard.Catch(&err, "the function of OnFailure")
 			var arg T
-			if err := decodeItem(data, reflect.ValueOf(&arg)); err != nil {
+			if err := itemcodec.DecodeValue(data, reflect.ValueOf(&arg)); err != nil {
 				return store.Item{}, err
 			}
 			return newMessage[S](ctx, reflect.ValueOf(message(arg, cause)))

@@ -3,7 +3,6 @@
 package place
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -29,9 +28,6 @@ func (internals) SplitStepOptions(opts []Option) (placehook.StepOptions, Option)
 // OptionsOfStep returns the options of a single step, or an error for one that the step cannot honor.
 func (internals) OptionsOfStep(opts []Option) (placehook.StepOptions, error) {
 	d := declare("", opts)
-	if len(d.given) != len(opts) {
-		return placehook.StepOptions{}, errors.New("place.Defaults does not apply to a step: pass its options")
-	}
 	for _, o := range d.given {
 		if why := d.unfitForStep(o); why != "" {
 			return placehook.StepOptions{}, fmt.Errorf("place.%s does not apply to a step: %s", o, why)

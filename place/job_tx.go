@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -89,7 +90,7 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 	}
 	w.alone = func() (func(context.Context) error, error) {
 		copied := reflect.New(j.arg)
-		err := decodeItem(item.Data, copied)
+		err := itemcodec.DecodeValue(item.Data, copied)
 		return func(ctx context.Context) error {
 			if !inTurn {
 				return j.alone(ctx, copied, key)

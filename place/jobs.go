@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -68,7 +69,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 	t := &jobType{d: declare(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {
 		var arg T
-		if err := decodeItem(data, reflect.ValueOf(&arg)); err != nil {
+		if err := itemcodec.DecodeValue(data, reflect.ValueOf(&arg)); err != nil {
 			return unattemptedError{err}
 		}
 		if carry.Users.Load() == 0 {
@@ -138,7 +139,7 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // If ctx is the self of a [Transactional] or [Saved] process, Enqueue behaves like Add. If ctx comes from
 // [db.Tx.Context], the job is added once, and only if that transaction commits.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
-	return j.intercepted(ctx, arg, opts, InTurn(ctx) && usersql.TxOf(ctx) == nil)
+	return j.intercepted(ctx, arg, opts, inSavedTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
 
 // EnqueueOnce adds a job with an idempotency key, so that repeated requests with the same key add only one job. key

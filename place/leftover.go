@@ -270,7 +270,7 @@ func (p *Placer) fetch(ctx context.Context, node banyan.Atom, q *leftQuery, limi
 		case err == nil:
 			take(r.List)
 			q.Part, heard, tries = q.Part+1, time.Now(), 0
-		case errors.Is(err, banyan.ErrNoProcess) || errors.Is(err, banyan.ErrNotUnderstood) || !member || m.State.Over() || !pace.Sleep(ctx, pause(tries)):
+		case errors.Is(err, banyan.ErrNoProcess) || !member || m.State.Over() || !pace.Sleep(ctx, pause(tries)):
 			return "", true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/logs"
@@ -44,7 +45,7 @@ func (s consumerScheduler) Decided(id string, setback retry.Setback, d retry.Dec
 }
 
 func (s consumerScheduler) Letter(h store.Hold) store.Item {
-	data, _ := encodeItem(reflect.ValueOf(heldEntry{Kind: s.kind, Log: h.Log, Key: h.Key, Cursor: string(h.Entry)})) // strings cannot fail
+	data, _ := itemcodec.EncodeValue(reflect.ValueOf(heldEntry{Kind: s.kind, Log: h.Log, Key: h.Key, Cursor: string(h.Entry)})) // strings cannot fail
 	return store.Item{
 		ID:       deriveID(consumerPrefix, s.kind, h.Log, h.Consumer, h.Key, string(h.Entry)),
 		From:     receiverName(s.kind, h.Key),
@@ -69,7 +70,7 @@ func (o *office) declareConsumerJob(consumer string) {
 	}
 	run := func(_ context.Context, data []byte) error {
 		var held heldEntry
-		if err := decodeItem(data, reflect.ValueOf(&held)); err != nil {
+		if err := itemcodec.DecodeValue(data, reflect.ValueOf(&held)); err != nil {
 			return err
 		}
 		return o.resolveHeld(consumer, held)
@@ -95,13 +96,13 @@ func (o *office) resolveHeld(consumer string, held heldEntry) error {
 // for one that is such a job itself.
 func skipOf(letter store.Item) (store.Item, bool) {
 	var held heldEntry
-	if letter.To != "" || !strings.HasPrefix(letter.Name, consumerPrefix) || decodeItem(letter.Data, reflect.ValueOf(&held)) != nil {
+	if letter.To != "" || !strings.HasPrefix(letter.Name, consumerPrefix) || itemcodec.DecodeValue(letter.Data, reflect.ValueOf(&held)) != nil {
 		return store.Item{}, false
 	}
 	if held.Skip || held.Cursor == "" || letter.From != receiverName(held.Kind, held.Key) {
 		return store.Item{}, false
 	}
 	held.Skip = true
-	data, err := encodeItem(reflect.ValueOf(held))
+	data, err := itemcodec.EncodeValue(reflect.ValueOf(held))
 	return store.Item{ID: deriveID(letter.ID, "skip"), From: letter.From, Name: letter.Name, Data: data}, err == nil
 }

@@ -5,7 +5,6 @@ package place
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -29,7 +28,6 @@ var ErrGap = errors.New("the log has a gap")
 func ReportGaps() LogOption { return LogOption{gaps: true} }
 
 // afterGap is a cursor that Follow takes for "". An empty id would make a browser fall back on the cursor in its URL.
-// To release 47d429b8 it is a valid cursor that precedes all entries.
 var afterGap = string(store.NewSeq(0, 0))
 
 type gapError struct{}
@@ -55,10 +53,5 @@ func (m logGapsQuery) Call(s *remoteServer, self *banyan.Self) (store.LogPage, e
 }
 
 func (k clientKind) logWithGaps(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
-	page, err := ask(ctx, k.client, logGapsQuery{k.d.name, q}, patience)
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		err = fmt.Errorf("%w: no member of the cluster can report gaps: update them, or remove place.ReportGaps: %w",
-			errors.ErrUnsupported, err)
-	}
-	return page, err
+	return ask(ctx, k.client, logGapsQuery{k.d.name, q}, patience)
 }

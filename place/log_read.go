@@ -270,7 +270,7 @@ func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*versio
 func (t *tailSource) close() { t.Memory.Close() }
 
 func (l *localKind) log(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
-	if err := l.checkReadable(); err != nil {
+	if err := l.kind.d.checkReadable(); err != nil {
 		return store.LogPage{}, err
 	}
 	const entrySize = 1 << 10 // a guess: it bounds how many followers read at a time

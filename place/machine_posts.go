@@ -40,8 +40,7 @@ type heldPost struct {
 	id      store.Delivery
 	failure error // of the copy, which is gone then
 
-	// The hold ends this long after the latest attempt has been answered or has timed out. It is 0 for a sender of an
-	// earlier release, to which errPostponed would be a failure.
+	// The hold ends this long after the latest attempt has been answered or has timed out.
 	hold   time.Duration
 	waiter *banyan.Later[bool] // the attempt, if that waits for the result
 	end    time.Time           // when it was answered, or else its deadline
@@ -71,11 +70,7 @@ func (p *heldPost) answer(isNew bool, err error) bool {
 }
 
 // answerPostponed tells the attempt that waits to ask again.
-func (p *heldPost) answerPostponed() {
-	if p.hold > 0 {
-		p.answer(false, errPostponed)
-	}
-}
+func (p *heldPost) answerPostponed() { p.answer(false, errPostponed) }
 
 // heldPosts returns m.posts, which it allocates if necessary.
 func (m *hostedMachine) heldPosts() *heldPosts {
@@ -197,7 +192,6 @@ func (m *hostedMachine) answersHeldPost() bool { return m != nil && m.posts != n
 // rollBack forgets the post of the open turn, whose copy the machine drops.
 func (h *heldPosts) rollBack() {
 	if h != nil && h.open != nil && h.open.failure == nil {
-		h.open.answer(false, errInbox) // only the attempt of an earlier release still waits
 		delete(h.byID, h.open.id)
 	}
 }

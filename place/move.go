@@ -34,11 +34,9 @@ func (w *wish) waits() bool {
 	return false
 }
 
-// Move moves a singleton, or children of a tree, to the node named to, and waits until they have started there.
+// move moves a singleton, or children of a tree, to the node named to, and waits until they have started there.
 // See [Remote.Move].
-//
-// Deprecated: Use At(node.Name()).Move, which is recorded in the audit trail.
-func (p *Placer) Move(ctx context.Context, name string, to banyan.Atom) error {
+func (p *Placer) move(ctx context.Context, name string, to banyan.Atom) error {
 	fail := func(err error) error { return fmt.Errorf("place: move %q to %s: %w", name, to, err) }
 	if t, child, ok := p.treeOf(name); ok {
 		return t.Move(p.node.Context(ctx), child, to)

@@ -146,7 +146,7 @@ func parseStamp(text string) (s stamp, err error) {
 		s.caller, s.seq, s.window = in.Next(), in.Next(), in.Window()
 	case stampOnce, stampDerived:
 		s.id, s.digest = string(in.Bytes()), string(in.Bytes())
-		if len(in.Rest) > 0 { // absent from older builds
+		if len(in.Rest) > 0 { // a stored stamp may end here
 			s.detail, s.stableID = string(in.Bytes()), string(in.Bytes())
 		}
 	default:
@@ -191,7 +191,7 @@ func (s *stamp) lastingReceipt() (id string, ttl time.Duration) {
 	return fmt.Sprintf("%c%x", stampDerived, digestOf(s.work, s.receiptID())), max(s.ttl, s.workTTL)
 }
 
-// legacyReceiptID is the receiptID of release f29c4384, which does not know stableID.
+// legacyReceiptID is the id of a receipt that was stored without regard to stableID. Such receipts are only read.
 func (s *stamp) legacyReceiptID() string {
 	if s.stableID != "" {
 		return string(rune(s.sort)) + s.id
@@ -238,7 +238,7 @@ type ticket struct {
 }
 
 func (t *ticket) Stamp(resent bool) string {
-	t.resent = resent && !t.causeOnly // an older build would look for a receipt
+	t.resent = resent && !t.causeOnly
 	return t.encode()
 }
 
@@ -370,7 +370,7 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 			c.builtOnLast()
 		}
 		return onceTicket(ctx, to, query, key, deadline)
-	case ofPlace(query) || !to.upgraded():
+	case ofPlace(query):
 		return nil, nil
 	}
 	if c := liveCause(ctx); c != nil {

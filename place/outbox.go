@@ -41,11 +41,6 @@ func newCourier(t *tenure, d *declaration) *courier {
 
 // run does the courier's reading, until the tenure ends.
 func (c *courier) run() {
-	select {
-	case <-c.p.store.WhenUpgraded():
-	case <-c.Context().Done():
-		return
-	}
 	for c.Load() != nil {
 		if !pace.Sleep(c.Context(), pace.ScanRetry) {
 			return

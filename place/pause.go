@@ -143,7 +143,7 @@ func (s *pauseList) holds(job string) bool {
 
 // delay returns how long posts, reminders or consumers that go by a name must wait before they ask again, or 0.
 func (s *pauseList) delay(name string) time.Duration {
-	if !s.o.polls || !s.o.p.store.Upgraded() { // nothing can be paused
+	if !s.o.polls { // nothing can be paused
 		return 0
 	}
 	s.mu.Lock()

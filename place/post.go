@@ -48,11 +48,9 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	return intercept(ctx, "post", fmt.Sprint(to), m, func(ctx context.Context) error { return post(ctx, to, m, opts) })
 }
 
-// InTurn reports whether ctx is the self of a handler of a saved process, or is derived from it. A [Post] with
+// inSavedTurn reports whether ctx is the self of a handler of a saved process, or is derived from it. A [Post] with
 // such a context commits with the turn.
-//
-// Deprecated: Only package workflow needs it. Call [Post] or [Job.Enqueue], which join the turn if there is one.
-func InTurn(ctx context.Context) bool {
+func inSavedTurn(ctx context.Context) bool {
 	a, _ := hooks.LastSender(ctx).(*activation)
 	return a != nil && a.d.saving != unsaved
 }
@@ -98,7 +96,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
 		return a.work().enqueueItem("post", item, combine(opts), err)
 	}
-	if InTurn(ctx) {
+	if inSavedTurn(ctx) {
 		err = errTurnKilled
 	}
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -36,7 +37,7 @@ type postCall struct {
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
-	// Hold is how long after this attempt a state machine may keep the post; 0 from an earlier release. Awaits says
+	// Hold is how long after this attempt a state machine may keep the post. Awaits says
 	// that the attempt waits for the result of a post that is held already. See machine_posts.go.
 	Hold   time.Duration `etf:",omitempty"`
 	Awaits bool          `etf:",omitempty"`
@@ -50,8 +51,7 @@ type delivery[S any] struct{ Post postCall }
 
 func (delivery[S]) MessageLabel() string { return "post" }
 
-// deliverer sends a delivery to the process of a declaration with the given key. isNew is false for a repeat,
-// except from an earlier release.
+// deliverer sends a delivery to the process of a declaration with the given key. isNew is false for a repeat.
 type deliverer func(ctx context.Context, key string, m postCall, timeout time.Duration) (isNew bool, _ error)
 
 func delivererOf[S any](dest func(key string) banyan.Dest[S]) deliverer {
@@ -95,7 +95,7 @@ func (m delivery[S]) deliver(a *activation, state S, self *banyan.Self) (isNew b
 		if !ok {
 			return otherBuildError{fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())}
 		}
-		if err := decodeItem(m.Post.Data, reflect.ValueOf(l.Note)); err != nil {
+		if err := itemcodec.DecodeValue(m.Post.Data, reflect.ValueOf(l.Note)); err != nil {
 			return err
 		}
 		note := l.Note.(banyan.Note[S])

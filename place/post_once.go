@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -44,7 +45,7 @@ func unwrapOnce(name string, fields int, data []byte) (m oncePost, err error) {
 	if name != oncePostName {
 		return oncePost{Name: name, Fields: fields, Data: data}, nil
 	}
-	err = decodeItem(data, reflect.ValueOf(&m))
+	err = itemcodec.DecodeValue(data, reflect.ValueOf(&m))
 	return m, err
 }
 

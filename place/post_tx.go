@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -176,7 +177,7 @@ type txPost struct {
 func (p txPost) join(ctx context.Context, err error) (bool, error) {
 	receiver, item, replaced := p.to, p.item, p.replaced
 	o := combine(p.opts)
-	inTurn := InTurn(ctx)
+	inTurn := inSavedTurn(ctx)
 	switch {
 	case err != nil && replaced != nil && receiver.c != nil: // a client can call
 	case err != nil && replaced != nil:
@@ -204,7 +205,7 @@ func (p txPost) join(ctx context.Context, err error) (bool, error) {
 			return replaced.call, nil
 		}
 		copied := reflect.New(p.message.Type())
-		err := decodeItem(item.Data, copied)
+		err := itemcodec.DecodeValue(item.Data, copied)
 		return func(ctx context.Context) error { return p.alone(ctx, copied.Elem(), p.opts) }, err
 	}
 	joined, err := w.join(ctx)

@@ -226,18 +226,9 @@ func openWithoutHistory(d *declaration, state any) (savedState, error) {
 	return &fieldState{t.New(v, rules, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
 }
 
-var errNotMigrated = errors.New(`the kind has not been migrated yet: run "banyan db upgrade", and wait for "entity migration finished" in the log`)
-
-func (l *localKind) checkReadable() error {
-	if err := l.kind.d.checkReadable(); err != nil || l.space.Indexed() {
-		return err
-	}
-	return errNotMigrated
-}
-
 // record returns the stored record of a key, unless that has expired.
 func (l *localKind) record(ctx context.Context, key string) (store.Record, []store.Element, error) {
-	if err := l.checkReadable(); err != nil {
+	if err := l.kind.d.checkReadable(); err != nil {
 		return store.Record{}, nil, err
 	}
 	r, elements, err := l.space.Peek(ctx, key)
@@ -270,14 +261,14 @@ func (l *localKind) peek(ctx context.Context, key string) (storedState, error) {
 }
 
 func (l *localKind) list(ctx context.Context, q store.Query) (store.Page, error) {
-	if err := l.checkReadable(); err != nil {
+	if err := l.kind.d.checkReadable(); err != nil {
 		return store.Page{}, err
 	}
 	return l.space.List(ctx, q)
 }
 
 func (l *localKind) count(ctx context.Context) (int, error) {
-	if err := l.checkReadable(); err != nil {
+	if err := l.kind.d.checkReadable(); err != nil {
 		return 0, err
 	}
 	return l.space.Count(ctx)

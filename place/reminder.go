@@ -167,11 +167,11 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 	if spec != "" {
 		name += scheduleMark + spec
 	}
-	if carried, err := carry.From(ctx); err != nil {
+	carried, err := carry.From(ctx)
+	if err != nil {
 		return fail(err)
-	} else if a.format.db.Upgraded() { // an earlier release would take them for part of the name
-		name += carriedMark + string(carried) + idMark + a.work().newReminderID(name, at)
 	}
+	name += carriedMark + string(carried) + idMark + a.work().newReminderID(name, at)
 	a.setReminders(append(slices.Clip(list), store.Reminder{Name: name, At: at, Message: stored, Data: data}))
 	return nil
 }

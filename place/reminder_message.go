@@ -3,7 +3,6 @@
 package place
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -120,13 +119,13 @@ func (f *format) encodeReminder(message reflect.Value, timeout bool) (name strin
 	}
 	typ, _, _ := f.codecOf(t)
 	strict := typ != nil && f.d.saving == transactional
-	limit := codec.Limit{Bytes: codec.MaxRow, What: "the reminder message", OrTerm: !strict || !f.db.Upgraded()}
+	limit := codec.Limit{Bytes: codec.MaxRow, What: "the reminder message", OrTerm: !strict}
 	if len(f.d.stores) > 0 { // such a store sets its own limit
 		limit.Bytes = math.MaxInt
 	}
 	if typ != nil {
 		data, err = typ.AppendWithin(nil, message, limit)
-		if f.db.Upgraded() && err == nil || strict && err != nil || errors.Is(err, ErrStateTooLarge) {
+		if err == nil || strict || errors.Is(err, ErrStateTooLarge) {
 			return t.name, data, asCodecError(err)
 		}
 	}
@@ -134,14 +133,9 @@ func (f *format) encodeReminder(message reflect.Value, timeout bool) (name strin
 		return "", nil, limit.Exceeded(t.message)
 	}
 	back := reflect.New(t.message)
-	term, termErr := etf.Marshal(message.Interface()) // as earlier releases store it
+	term, termErr := etf.Marshal(message.Interface()) // for a message that the codec refuses
 	if termErr == nil {
 		termErr = etf.Unmarshal(term, back.Interface())
-	}
-	if termErr == nil && strict {
-		if again, _ := typ.Marshal(back.Elem()); !bytes.Equal(again, data) {
-			return t.name, data, nil
-		}
 	}
 	if termErr == nil || typ == nil {
 		return t.name, term, asCodecError(termErr)

@@ -72,7 +72,7 @@ type moveQuery struct {
 func (m moveQuery) Call(s *remoteServer, self *banyan.Self) (bool, error) {
 	later := banyan.Defer[bool](self)
 	s.p.work.Go(func() {
-		if err := s.p.Move(s.p.node.Context(s.p.life), m.Name, m.To); err != nil {
+		if err := s.p.move(s.p.node.Context(s.p.life), m.Name, m.To); err != nil {
 			_ = later.Fail(err) // nobody may wait any more
 			return
 		}

@@ -204,9 +204,6 @@ func receivedSetback(err error) retry.Setback {
 	s := setbackOf(err)
 	_, text, _ := cutRetryMark(guard.ErrorText(err))
 	s.Text = shortErrorText(text)
-	if unknownWork.MatchString(text) {
-		return waitForBuild(s.Text)
-	}
 	s.Blocked = s.Blocked || s.After > 0 && answerOf(err).Throttled
 	return s
 }

@@ -204,11 +204,6 @@ func parseSchemas(recorded []store.Schema) ([]codec.Schema, error) {
 func (p *Placer) recordSchemas(ctx context.Context) error {
 	var builds []store.Build
 	for _, f := range p.formats {
-		if f.state != nil {
-			if err := f.checkUpgraded(f.state); err != nil {
-				return fmt.Errorf("%q: %w", f.name, err)
-			}
-		}
 		builds = append(builds, f.builds()...)
 	}
 	for _, l := range p.kinds {

@@ -71,7 +71,7 @@ func (w *wakeups) set(key string, at int64, indexed bool) {
 	}
 	w.mu.Lock()
 	delete(w.times, key)
-	inIndex := indexed && at > w.s.p.clock.Now().UnixMicro() && w.s.local.space.Indexed()
+	inIndex := indexed && at > w.s.p.clock.Now().UnixMicro() && w.s.local.space.InDB()
 	sooner := inIndex && store.Earlier(w.next, at) != w.next
 	if inIndex {
 		w.next, w.rewind = store.Earlier(w.next, at), store.Earlier(w.rewind, at)
@@ -110,7 +110,7 @@ func (w *wakeups) add(key string, at int64) {
 // woken again within a minute by its row in the index, whose time is not before due.
 func (w *wakeups) leaveOnDisk(due int64) bool {
 	now := w.s.p.clock.Now()
-	if due == 0 || due > now.UnixMicro() || !w.s.local.space.Indexed() || w.memory.Allows(backoffSize, budget.Essential) {
+	if due == 0 || due > now.UnixMicro() || !w.s.local.space.InDB() || w.memory.Allows(backoffSize, budget.Essential) {
 		return false
 	}
 	w.mu.Lock()
@@ -141,9 +141,14 @@ func (w *wakeups) poke() {
 // run returns when ctx is done.
 func (w *wakeups) run(ctx context.Context) {
 	defer w.memory.Close()
-	var upgraded, migrated <-chan struct{}
-	if space := w.s.local.space; space != nil {
-		upgraded, migrated = space.Upgraded(), space.Migrated()
+	if space := w.s.local.space; space != nil && space.InDB() {
+		w.mu.Lock()
+		w.next = 1 // read the index at once, which also writes the shard's fence
+		w.mu.Unlock()
+		if w.s.local.format.mayHaveTables() {
+			w.s.tenure.store.Sweep()
+		}
+	} else if space != nil {
 		w.loadHints(ctx)
 	}
 	if len(remindersFor(w.s.kind.d.state)) > 0 && w.s.kind.d.inRows() {
@@ -152,27 +157,11 @@ func (w *wakeups) run(ctx context.Context) {
 	timer := doze.Of(w.s.p.node).NewTimer(0)
 	defer timer.Stop()
 	for {
-		restart := false
 		select {
 		case <-ctx.Done():
 			return
-		case <-upgraded: // the first read also writes the shard's fence
-			upgraded, restart = nil, true
-			if w.s.local.space.Indexed() { // one read serves both
-				migrated = nil
-			}
-			if w.s.local.format.mayHaveTables() {
-				w.s.tenure.store.Sweep()
-			}
-		case <-migrated:
-			migrated, restart = nil, upgraded == nil
 		case <-w.kick:
 		case <-timer.C:
-		}
-		if restart {
-			w.mu.Lock()
-			w.cursor, w.next = store.FirstWake, 1
-			w.mu.Unlock()
 		}
 		if !w.s.p.office.pauses.await(ctx, placehook.RemindersOf+w.s.kind.d.name) {
 			return
@@ -305,11 +294,6 @@ func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 
 // indexExpiry gives the records that were stored without the current ExpireAfter their wake-up time.
 func (w *wakeups) indexExpiry(ctx context.Context) error {
-	select {
-	case <-w.s.local.space.Migrated():
-	case <-ctx.Done():
-		return nil
-	}
 	for {
 		done, _ := w.s.tenure.store.IndexExpiry(ctx, func(keys []string) { w.wake(ctx, keys) })
 		if done || !pace.Sleep(ctx, expiryRecheck) {

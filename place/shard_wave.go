@@ -11,7 +11,7 @@ import (
 
 // Shards move in waves, so that few callers wait at any moment. But a wave costs several commits however small it is.
 // So its size follows the entities that it has to stop: each node suggests one with its reports, and the planner takes
-// the lowest recent suggestion. The first wave of a drain has none, and neither has one with an earlier release.
+// the lowest recent suggestion. The first wave of a drain has none.
 
 const (
 	shardWave    = 4 // the least

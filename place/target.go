@@ -88,15 +88,7 @@ func (t target) caller() *caller {
 func (t target) name() string { return receiverName(t.d.name, t.key) }
 
 // hasRows reports whether a process can commit receipts, posts and jobs with its state.
-func (t target) hasRows() bool { return t.d.inRows() && t.upgraded() }
-
-// upgraded reports whether all nodes understand stamps.
-func (t target) upgraded() bool {
-	if t.c != nil {
-		return t.c.upgraded.Load()
-	}
-	return t.p.store.Upgraded()
-}
+func (t target) hasRows() bool { return t.d.inRows() }
 
 func (d *declaration) inRows() bool { return d.saving.gated() && len(d.stores) == 0 }
 
@@ -107,10 +99,8 @@ func (t target) checkRows(feature string) error {
 		return nil
 	case !t.d.saving.gated():
 		return fmt.Errorf("%w: %s needs %q to be declared with place.Transactional or place.Saved", errors.ErrUnsupported, feature, t.d.name)
-	case len(t.d.stores) > 0:
-		return fmt.Errorf("%w: %s needs %q to be saved in the database, and not in a place.Store", errors.ErrUnsupported, feature, t.d.name)
 	}
-	return fmt.Errorf("%s needs database version 2: update all nodes, and run \"banyan db upgrade\"", feature)
+	return fmt.Errorf("%w: %s needs %q to be saved in the database, and not in a place.Store", errors.ErrUnsupported, feature, t.d.name)
 }
 
 // asTarget describes the activation's own process.

@@ -57,7 +57,7 @@ func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.
 		for _, l := range p.kinds {
 			if l.format == f && t.outbox != nil {
 				t.logbook, t.registrar = logs.NewBook(l.logs, t.outbox, t.store, token.Value()), newRegistrar(t.outbox, l, shard)
-				p.office.spawn(func() { t.logbook.Run(l.space.Migrated()) })
+				p.office.spawn(t.logbook.Run)
 				t.store.OnRelease = func() { t.registrar.release() }
 			}
 		}

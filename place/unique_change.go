@@ -124,9 +124,6 @@ func (l *localKind) admitState(ctx context.Context) bool {
 
 // sample calls visit for the records of the first keys.
 func (l *localKind) sample(ctx context.Context, visit func(store.Stored)) error {
-	if !l.space.Indexed() { // nothing has been indexed yet
-		return nil
-	}
 	var keys []string
 	err := listAll(ctx, l, store.Query{Limit: maxSampleKeys}, func(p store.Position) bool {
 		keys = append(keys, p.Name)

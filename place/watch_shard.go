@@ -31,7 +31,7 @@ const (
 type watchQuery struct {
 	Kind, Key string
 	Seen      uint64
-	Log       string `etf:",omitempty"` // asks for the new entries of this log; release cf9841e8 ignores it
+	Log       string `etf:",omitempty"` // asks for the new entries of this log
 }
 
 // watchNotice answers a watchQuery.

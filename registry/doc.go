@@ -54,7 +54,7 @@
 //   - Each message looks up its key in the database, so none that is sent after a replacement goes to the older
 //     connection.
 //   - A process handles its mailbox before it stops, for up to five seconds. A newer connection waits for that and for
-//     Terminate. Meanwhile the key is offline. On a node of release 47d429b8, the newer one waits only two seconds.
+//     Terminate. Meanwhile the key is offline.
 //   - A node that does not answer within two seconds is not waited for, and the clocks decide which connection is
 //     newer. If its own loses, that gets no further messages, and is closed about a minute after that node can read
 //     the database again.

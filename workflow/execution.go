@@ -30,7 +30,6 @@ type execution struct {
 	def       *definition
 	ticket    ticket
 	input     []byte
-	revision  int // of the entity
 	journal   *journal
 	scheduler placehook.Steps
 	observer  placehook.StepObserver // nil outside tests
@@ -83,7 +82,6 @@ func (d *definition) execute(ctx context.Context, t ticket) error {
 		def:       d,
 		ticket:    t,
 		input:     s.Input,
-		revision:  s.Revision,
 		scheduler: placeHooks.StepsOf(ctx),
 		observer:  nodelocal.Get[placehook.StepObserver](banyan.NodeOf(ctx)),
 		undos:     map[string]foundUndo{},
@@ -171,15 +169,12 @@ func (x *execution) conclusion(h halt, complete commit) commit {
 		complete.Outcome = failed(fmt.Errorf("%w: %s", ErrCanceled, h.problem))
 	case h.problem != "":
 		return commit{End: endPark, Problem: h.problem}
-	case h.needsSlot: // an entity of an earlier release parks the run, and soon adds an ordinary job
+	case h.needsSlot:
 		return commit{End: endPark, Problem: "the run waits for its limits", NeedsSlot: true}
 	case h.yielded, h.next != nil:
 		return commit{}
 	case h.waiting:
 		return commit{End: endWait}
-	}
-	if canceled { // an entity of an earlier release leaves this to the job
-		complete.Outcome = complete.Outcome.asCanceled()
 	}
 	complete.HasUndo = x.hasUndo()
 	return complete

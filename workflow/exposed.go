@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -44,8 +45,7 @@ func (w *Workflow[I, O]) operations() []exposed.Operation {
 		if o.Failure != nil {
 			return nil, exposed.RunFailure{Err: o.Failure.err()}
 		}
-		//lint:ignore SA1019 it is deprecated for users, not for this package
-		return place.Decode[O](o.Value)
+		return itemcodec.Decode[O](o.Value)
 	}
 	return []exposed.Operation{
 		{ID: exposed.ID{Verb: exposed.Start, Name: w.name}, In: reflect.TypeFor[I](), Run: start},

@@ -288,7 +288,7 @@ func (b *branches) follow(ctx context.Context) {
 		switch {
 		case err == nil && news.Valid:
 			b.resume(news)
-		case err == nil, errors.Is(err, banyan.ErrNotUnderstood):
+		case err == nil:
 			return
 		case !errors.Is(err, context.Canceled) && !errors.Is(err, banyan.ErrTimeout):
 			pause = jobRetry

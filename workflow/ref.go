@@ -59,8 +59,7 @@ func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, ca
 	if err := to.check(); err != nil {
 		return false, err
 	}
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	if place.InTurn(ctx) {
+	if hooks.InTurn(ctx) {
 		return true, place.Post(ctx, runs.Of(to.String()), m, post)
 	}
 	if placeHooks.InTx(ctx) {

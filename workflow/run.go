@@ -123,17 +123,6 @@ func (r *Run) stopIfHalted() {
 	}
 }
 
-// needRevision stops the branch if the entity is on a node that would mishandle a step.
-func (r *Run) needRevision() {
-	if r.x.revision >= revision {
-		return
-	}
-	r.x.noteHalt(func(h *halt) {
-		h.retry = fmt.Errorf("run %q needs Select or WithoutCancel, and is on a node of an earlier release", r.x.ticket.Key)
-	})
-	r.stop()
-}
-
 // shieldedSteps is how many steps under WithoutCancel may exceed the limits, so that a full run can still react to its
 // cancellation.
 const shieldedSteps = 10
@@ -185,7 +174,6 @@ func (r *Run) checkNew(name string, before int) {
 	}
 	steps := maxSteps
 	if r.shielded {
-		r.needRevision()
 		steps += shieldedSteps
 	}
 	if before >= steps || r.journalIsFull() {

@@ -90,7 +90,6 @@ const maxCases = 16
 func Select(r *Run, name string, timeout time.Duration, cases ...Case) (int, error) {
 	e := r.enter(name, kindSelect)
 	if e.State == stepNew {
-		r.needRevision()
 		e.To = signalsOf(r, e, cases)
 		e.Due = deadline(timeout)
 	}

@@ -260,8 +260,7 @@ func (s *state) addJob(self *banyan.Self) error {
 // definition returns the run's workflow. If this node has none, it parks the run.
 func (s *state) definition(self *banyan.Self) *definition {
 	name := refOf(place.Key(self)).Workflow
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	if d, ok := definitions.Load(name); ok && place.Declared(self, jobName(name)) {
+	if d, ok := definitions.Load(name); ok && hooks.Declared(self, jobName(name)) {
 		return d.(*definition)
 	}
 	s.park(self, fmt.Sprintf("this build has no workflow %q: deploy one that passes it to service.Main, or abandon the run", name))

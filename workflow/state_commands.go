@@ -133,8 +133,8 @@ const (
 // control is answered with false if the run has not been started.
 type control struct {
 	Action action
-	// Remember asks for that answer to a cancellation, which lets the entity store it. Earlier releases expect an
-	// error.
+	// Remember asks for that answer to a cancellation, which lets the entity store it. Without it, the answer is
+	// an error.
 	Remember bool
 	// ParentHasUndo comes with the cancellation of a child.
 	ParentHasUndo bool

@@ -10,8 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// This file has the messages between a run and its job. Either may be on a node of an earlier release, which ignores
-// the fields and refuses the messages that it does not know.
+// This file has the messages between a run and its job.
 
 func init() {
 	banyan.RegisterCall[load]("%banyan_workflow_load")
@@ -44,16 +43,13 @@ type snapshot struct {
 	Commits                int
 	Canceled, Compensating bool
 	ParentHasUndo          bool
-	// Revision is that of the entity's node, and 0 for an earlier release.
+	// Revision is always 1. Without it, a job on a node of the previous release runs no Select and no WithoutCancel.
 	Revision int
 }
 
-// revision 1 has Select and Run.WithoutCancel.
-const revision = 1
-
 type load struct {
 	Ticket ticket
-	// Brief asks only for Valid and Canceled. An earlier release answers with everything.
+	// Brief asks only for Valid and Canceled.
 	Brief bool
 }
 
@@ -74,7 +70,7 @@ func (m load) Call(s *state, _ *banyan.Self) (snapshot, error) {
 		Canceled:      s.Canceled,
 		Compensating:  s.compensating(),
 		ParentHasUndo: s.ParentHasUndo,
-		Revision:      revision,
+		Revision:      1,
 	}, nil
 }
 

@@ -73,7 +73,7 @@ type tick struct{ At int64 }
 func (m tick) Cast(s *state, self *banyan.Self) error {
 	s.distrustReminders()
 	s.answerWaiters()
-	s.deliverSignals() // a node of an earlier release leaves those of a Select
+	s.deliverSignals() // a stored run may have signals that its Select has not taken
 	s.delayTimeouts(self, m.At)
 	s.endDueWaits(func(w wait) bool { return w.isDue(m.At) })
 	if s.Check == 0 || s.Check > m.At {

@@ -11,7 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/codec"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 )
 
 // This file has the stored forms of values, errors and times.
@@ -37,8 +37,7 @@ type failure struct {
 
 func failed(err error) outcome {
 	f := &failure{Text: shorten(guard.ErrorText(err))}
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	data, _ := place.Encode(err) // without it, the text remains
+	data, _ := itemcodec.Encode(err) // without it, the text remains
 	if len(data) <= maxEncodedError {
 		f.Encoded = data
 		f.Also = errorchain.AlsoCode(err)
@@ -59,8 +58,7 @@ func (o outcome) asCanceled() outcome {
 func shorten(text string) string { return errorchain.Shorten(text, maxErrorText) }
 
 func (f *failure) err() error {
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	stored, err := place.Decode[error](f.Encoded)
+	stored, err := itemcodec.Decode[error](f.Encoded)
 	if err != nil || stored == nil {
 		stored = errors.New(f.Text)
 	}
@@ -74,15 +72,14 @@ func (f *failure) text() string {
 	return f.Text
 }
 
-// encodeValue is place.Encode with a limit. what names v in an error.
+// encodeValue is itemcodec.Encode with a limit. what names v in an error.
 func encodeValue[T any](what string, v T) ([]byte, error) {
 	limit := codec.Limit{Bytes: maxValue, What: what}
 	value := reflect.ValueOf(&v).Elem()
 	if value.Type() != reflect.TypeFor[error]() {
 		return codec.MarshalWithin(value, limit)
 	}
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	data, err := place.Encode(v) // it adds the class of the error
+	data, err := itemcodec.Encode(v) // it adds the class of the error
 	if len(data) > maxValue {
 		return nil, limit.Exceeded(value.Type())
 	}
@@ -99,8 +96,7 @@ func encode[T any](r *Run, what string, v T) []byte {
 }
 
 func decode[T any](r *Run, what string, data []byte) T {
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	v, err := place.Decode[T](data)
+	v, err := itemcodec.Decode[T](data)
 	if err != nil {
 		r.fault("%s does not fit its type in this build; restore the type, or use a new name: %v", what, err)
 	}

@@ -11,11 +11,15 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/itemcodec"
+
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
+
+var hooks = friend.Of[place.Placer]()
 
 var (
 	// ErrCanceled is returned by steps and by [Workflow.Wait] when the run has been canceled.
@@ -148,14 +152,12 @@ func (d *definition) declareJob(opts []place.Option) {
 		panic(fmt.Sprintf("workflow: Define %q: the function of place.LimitBy takes a %v: use the input, a %v", d.name, forSteps.KeyArg, d.input))
 	}
 	all := []place.Option{
-		//lint:ignore SA1019 it is deprecated for users, not for this package
-		place.Defaults(place.Concurrency(defaultConcurrency)),
+		hooks.Defaults(place.Concurrency(defaultConcurrency)),
 		forJob,
 		place.OnFailure(func(t ticket, err error) jobFailed { return jobFailed{t.Epoch, err.Error()} }),
 	}
 	if forSteps.Key != nil {
-		//lint:ignore SA1019 it is deprecated for users, not for this package
-		all = append(all, place.Defaults(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
+		all = append(all, hooks.Defaults(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
 	}
 	d.options = forSteps
 	d.job = place.Jobs(jobName(d.name), d.execute, all...)
@@ -192,8 +194,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	if err != nil {
 		return run.wrap("start", err)
 	}
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	if place.InTurn(ctx) {
+	if hooks.InTurn(ctx) {
 		m.Posted = now()
 	}
 	_, err = send(ctx, run, m, placeHooks.UrgentPost())
@@ -214,7 +215,6 @@ func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 	if o.Failure != nil {
 		return out, o.Failure.err()
 	}
-	//lint:ignore SA1019 it is deprecated for users, not for this package
-	out, err = place.Decode[O](o.Value)
+	out, err = itemcodec.Decode[O](o.Value)
 	return out, run.wrap("wait for", err)
 }

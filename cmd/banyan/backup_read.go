@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -30,8 +31,7 @@ func backupKindsCommand() *cobra.Command {
 				return err
 			}
 			return s.read(c.Context(), c, args[0], func(r io.Reader) error {
-				//lint:ignore SA1019 it is deprecated in favor of this command
-				counts, err := place.BackupKinds(r)
+				counts, err := friend.Of[place.Placer]().BackupKinds(r)
 				if err != nil {
 					return err
 				}

@@ -179,11 +179,7 @@ func TestJSONRoundTrip(t *testing.T) {
 	roundTripJSON(t, reflect.ValueOf(big.NewInt(5)))
 	roundTripJSON(t, reflect.ValueOf(&one[*big.Float]{new(big.Float).SetPrec(200).SetMode(big.ToZero).SetInt64(7)}))
 	var long *chain
-	levels := 20_000
-	if sinceGo127 {
-		levels = 10_000
-	}
-	for i := range levels {
+	for i := range 10_000 { // the limit of encoding/json
 		long = &chain{i, long}
 	}
 	roundTripJSON(t, reflect.ValueOf(long))

@@ -14,10 +14,8 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
-// Earlier releases stored a state as an Erlang term: a list of {Name, Term} with one element for each exported field,
-// where Term is a binary. They ignore names that they do not know. While such a build may run, a state is written in
-// that form, with the current encoding in one more element. A build that ignores the element also removes it when it
-// saves, so the element is never out of date.
+// Below database version 2, a state is an Erlang term: a list of {Name, Term} with one element for each exported field,
+// where Term is a binary. One more element may have the current encoding, which is then never out of date.
 const currentElement = "$cbor"
 
 const termVersion = 131
@@ -104,18 +102,17 @@ func itemOf(p *plan, data []byte, rules *Rules) ([]byte, error) {
 	return t.buf, nil
 }
 
-// unreadable stands for a field that has no Erlang term. An earlier build that knows the field fails on it, and so does
-// not start with a wrong value.
-var unreadable = []byte("this field has no Erlang term")
-
-// appendLegacy writes the state v as earlier releases read it, and with it current, unless that is nil. exact reports
-// whether every field has a term.
-func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byte, exact bool) {
+// appendLegacy writes the state v as an Erlang term. It returns nil if a field has no term.
+func appendLegacy(p *plan, v reflect.Value, k *kept) []byte {
+	if !p.root || k != nil && len(k.below) > 0 {
+		return nil
+	}
 	var list etf.List
-	exact = p.root
 	for _, m := range p.layout {
-		if !p.root || !m.decl.IsExported() || !typereg.Travels(m.decl) {
-			exact = exact && m.isEmpty(v)
+		if !m.decl.IsExported() || !typereg.Travels(m.decl) {
+			if !m.isEmpty(v) {
+				return nil
+			}
 			continue
 		}
 		value := v.Field(m.decl.Index[0])
@@ -124,27 +121,21 @@ func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byt
 		}
 		term, err := etf.Marshal(value.Interface())
 		if err != nil {
-			term, exact = unreadable, false
+			return nil
 		}
 		list = append(list, etf.Tuple{storedName(m.decl), term})
 	}
 	if k != nil {
 		for _, e := range k.fields {
-			term := unreadable
-			if r := (reader{rest: e.value}); r.acceptTag(tagTerm) {
-				term = append([]byte{termVersion}, r.bytes()...)
-			} else {
-				exact = false
+			r := reader{rest: e.value}
+			if !r.acceptTag(tagTerm) {
+				return nil
 			}
-			list = append(list, etf.Tuple{stringOf(e.key), term})
+			list = append(list, etf.Tuple{stringOf(e.key), append([]byte{termVersion}, r.bytes()...)})
 		}
-		exact = exact && len(k.below) == 0
 	}
-	if current != nil {
-		list = append(list, etf.Tuple{currentElement, current})
-	}
-	data, _ = etf.Marshal(list) // strings and bytes cannot fail
-	return data, exact
+	data, _ := etf.Marshal(list) // strings and bytes cannot fail
+	return data
 }
 
 // isEmpty reports whether nothing would be lost without m, a member of the struct v.

@@ -81,17 +81,6 @@ func writeReleased(t testing.TB, ptr any) *disk {
 	return &disk{data: data}
 }
 
-// readReleased decodes a state as earlier releases did.
-func readReleased(d *disk, ptr any) error {
-	fields, err := legacyFields(d.data)
-	for _, f := range fields {
-		if v := reflect.ValueOf(ptr).Elem().FieldByName(f.name); v.IsValid() {
-			err = errors.Join(err, etf.Unmarshal(f.term, v.Addr().Interface()))
-		}
-	}
-	return err
-}
-
 func TestReleasedStatesOpenWhole(t *testing.T) {
 	d := writeReleased(t, releasedSample())
 	equal(t, read[released](t, d), *releasedSample())
@@ -122,30 +111,22 @@ func TestTuplesAreReadByTheFirstSchema(t *testing.T) {
 	equal(t, read[state[changedLine]](t, writeReleased(t, &state[tupleLine]{})).Tuples, nil)
 }
 
-func TestReleasedBuildsReadWhatIsWrittenForThem(t *testing.T) {
+// A state that has both encodings is read from the current one, which may have fields without a term.
+func TestStateWithBothEncodings(t *testing.T) {
 	type next struct {
 		Tuples []tupleLine
-		At     time.Time
-		Added  []line // has no term
+		Added  []line
 	}
-	d := writeReleased(t, &struct {
-		Tuples []tupleLine
-		Small  []int
-	}{nil, []int{1}})
+	var d disk
 	want := &next{}
 	tr := d.open(t, want)
-	*want = next{[]tupleLine{{1, 2}}, time.Unix(5, 0).In(time.FixedZone("X", 60)), []line{{"a", 1}}}
-	d.save(t, tr, Target{Limit: 1000, Legacy: true})
-	equal(t, read[next](t, d), *want)
-	var old released
-	if err := readReleased(d, &old); err != nil || !old.At.Equal(want.At) {
-		t.Errorf("%+v, %v", old, err)
+	*want = next{[]tupleLine{{1, 2}}, []line{{"a", 1}}}
+	d.save(t, tr, Target{Limit: 1000})
+	both, err := etf.Marshal(etf.List{etf.Tuple{"Added", []byte("no term")}, etf.Tuple{currentElement, d.data}})
+	if err != nil {
+		t.Fatal(err)
 	}
-	equal(t, old.Tuples, want.Tuples)
-	equal(t, old.Small, []int{1})
-	if readReleased(d, &struct{ Added []int }{}) == nil {
-		t.Error("a field without a term was read")
-	}
+	equal(t, read[next](t, &disk{data: both}), *want)
 }
 
 func TestStateThatFittedAsTuplesStillFits(t *testing.T) {

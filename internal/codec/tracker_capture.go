@@ -20,8 +20,6 @@ type Target struct {
 	Limit int
 	// RowSize returns how much of a commit a row takes. It may be nil for a state without tables.
 	RowSize func(Row) int
-	// Legacy says that builds of earlier releases must be able to read it.
-	Legacy bool
 }
 
 // Capture is a state as it is stored.
@@ -69,7 +67,7 @@ func (t *Tracker) encodeFor(to Target) ([]byte, error) {
 	switch {
 	case !errors.Is(err, errLimit):
 		return e.buf, err
-	case t.lossy != nil && (to.Legacy || len(t.tables) == 0) && !TermExceeds(t.state, to.Limit): // see legacy
+	case t.lossy != nil && len(t.tables) == 0 && !TermExceeds(t.state, to.Limit): // see legacy
 		return t.encode()
 	}
 	return nil, t.refuse(&e, to)
@@ -193,18 +191,15 @@ func (t *Tracker) split(p *plan, data []byte) node {
 
 // store completes a capture of data, which has placeholders for tables. It changes the tables only if it succeeds.
 func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Capture, err error) {
-	if to.Legacy || len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
-		c.Data = t.legacy(data, k, to)
+	if len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
+		c.Data = t.legacy(len(data), k, to)
 		if c.Data != nil {
 			return c, nil
 		}
 	}
 	room := to.Limit - len(data) - len(tables)*idSize
-	switch {
-	case room < 0:
+	if room < 0 {
 		return c, t.refuse(new(t.newEncoder(len(data))), to)
-	case to.Legacy:
-		return c, fmt.Errorf("%w: until \"banyan db upgrade\" its %d bytes are stored twice, and the limit is %d", ErrTooLarge, len(data), to.Limit)
 	}
 	ids := make([]uint64, len(tables))
 	for i, table := range tables {
@@ -237,19 +232,14 @@ func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Cap
 // idSize bounds how much larger a marker is than its placeholder.
 const idSize = 8
 
-// legacy returns the form that earlier releases read, or nil if it is too large. They accepted states that are too
-// large with the names of their fields, so those are stored as before.
-func (t *Tracker) legacy(current []byte, k *kept, to Target) []byte {
-	if to.Legacy {
-		if data, _ := appendLegacy(t.typ.plan, t.state, k, current); len(data) <= to.Limit {
-			return data
-		}
-	}
-	data, exact := appendLegacy(t.typ.plan, t.state, k, nil)
-	if !exact || t.lossy == nil || len(data) > to.Limit {
+// legacy returns the state as Erlang terms, or nil if they are too large or lose something. A state that was stored
+// in that form may be too large with the names of its fields, and must still be saved. size is its size with them.
+func (t *Tracker) legacy(size int, k *kept, to Target) []byte {
+	data := appendLegacy(t.typ.plan, t.state, k)
+	if data == nil || t.lossy == nil || len(data) > to.Limit {
 		return nil
 	}
-	t.lossy(fmt.Errorf("it has %d bytes, and fits only as Erlang terms: move its largest field to a place.Map", len(current)))
+	t.lossy(fmt.Errorf("it has %d bytes, and fits only as Erlang terms: move its largest field to a place.Map", size))
 	return data
 }
 

@@ -98,15 +98,14 @@ func anchors(text string) map[string]bool {
 var goPath = regexp.MustCompile("`([\\w.*-]+(?:/[\\w.*-]+)+\\.go)`")
 
 // TestFilesInPages checks that the Go files that a page names exist. A path starts at the root of the repository, or
-// at the directory of the page. ADRs, upgrade notes and the changelog are exempt because they describe older versions.
+// at the directory of the page. ADRs and the changelog are exempt because they describe older versions.
 func TestFilesInPages(t *testing.T) {
 	found := func(dir, pattern string) bool {
 		matches, _ := filepath.Glob(filepath.Join(root, dir, pattern)) // goPath admits no malformed pattern
 		return len(matches) > 0
 	}
 	for _, f := range readTree(t) {
-		if path.Ext(f.path) != ".md" || f.path == "CHANGELOG.md" ||
-			strings.HasPrefix(f.path, "docs/adr/") || strings.HasPrefix(f.path, "docs/upgrading/") {
+		if path.Ext(f.path) != ".md" || f.path == "CHANGELOG.md" || strings.HasPrefix(f.path, "docs/adr/") {
 			continue
 		}
 		for i, line := range f.lines() {

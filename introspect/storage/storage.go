@@ -150,13 +150,7 @@ func (s *Storage) Unsafe(ctx context.Context, node banyan.Atom) (reasons []strin
 	if err != nil {
 		return nil, err
 	}
-	var peers []banyan.Atom
-	for _, n := range v.Nodes {
-		if n.State == "up" && n.Name != s.own(node) {
-			peers = append(peers, n.Name)
-		}
-	}
-	obstacles, err := friend.Of[db.DB]().RestartObstacles(s.node.Context(ctx), s.own(node), peers)
+	obstacles, err := friend.Of[db.DB]().RestartObstacles(s.node.Context(ctx), s.own(node))
 	return append(without(v, s.own(node)), obstacles...), err
 }
 

@@ -196,8 +196,9 @@ func TestDrainUnderCalls(t *testing.T) {
 			}
 		}
 		t.Log(longest)
-		//lint:ignore SA1019 the deprecated method must keep working
-		for _, f := range s.node("n0@sim").Placer.AllEntities(s.ctx("n0@sim"), 0).List {
+		report, err := place.At("n0@sim").AllEntities(s.ctx("n0@sim"), 0)
+		must(t, err)
+		for _, f := range report.List {
 			if f.Node != "n2@sim" && (f.Shards != 12 || f.Moves != 4) || f.Node == "n2@sim" && f.Shards+f.Awake != 0 {
 				t.Errorf("%+v", f)
 			}

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:file-ignore SA1019 deprecated functions must keep working
-
 package place_test
 
 import (
@@ -18,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -81,7 +80,7 @@ func TestClassTravelsAsData(t *testing.T) {
 				_, err := banyan.Call(c.On(node), kind.Of("a"), fail, place.Once(fmt.Sprint(i)))
 				return err
 			}
-			data, err := place.Encode(want.err)
+			data, err := itemcodec.Encode(want.err)
 			must(t, err)
 			decoded, err := place.Decode[error](data)
 			must(t, err)
@@ -150,7 +149,7 @@ func TestInvalidErrorIsRetried(t *testing.T) {
 
 func TestJoinedErrorsOfOtherNodes(t *testing.T) {
 	travel := func(err error) error {
-		data, _ := place.Encode(err) // Decode then fails too
+		data, _ := itemcodec.Encode(err) // Decode then fails too
 		decoded, failed := place.Decode[error](data)
 		must(t, failed)
 		return decoded

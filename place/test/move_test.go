@@ -65,8 +65,7 @@ func TestMove(t *testing.T) {
 				stop := s.customers([]*place.Single[*till]{to})
 				last := first
 				for _, node := range []banyan.Atom{"n2@sim", "n0@sim", "n0@sim", "n1@sim"} {
-					//lint:ignore SA1019 the deprecated method must keep working
-					if err := s.node("n0@sim").Placer.Move(s.ctx("n0@sim"), "mobile", node); err != nil {
+					if err := place.At("n0@sim").Move(s.ctx("n0@sim"), "mobile", node); err != nil {
 						t.Error(err)
 					}
 					r, err := s.pay("n0@sim", to, 0)
@@ -93,8 +92,7 @@ func TestMovesAtOnce(t *testing.T) {
 		for _, from := range three {
 			for _, to := range three {
 				work.Go(func() {
-					//lint:ignore SA1019 the deprecated method must keep working
-					if err := s.node(from).Placer.Move(s.ctx(from), "drawer", banyan.Atom(to)); err != nil {
+					if err := place.At(banyan.Atom(from)).Move(s.ctx(from), "drawer", banyan.Atom(to)); err != nil {
 						t.Errorf("asked on %s: %v", from, err)
 					}
 				})
@@ -119,8 +117,7 @@ func TestMoveRefused(t *testing.T) {
 		if before.Where == "n0@sim" {
 			other = "n1@sim"
 		}
-		//lint:ignore SA1019 the deprecated method must keep working
-		if err := s.node(other).Placer.Move(s.ctx(other), "unknown", before.Where); !errors.Is(err, place.ErrNotStarted) {
+		if err := place.At(banyan.Atom(other)).Move(s.ctx(other), "unknown", before.Where); !errors.Is(err, place.ErrNotStarted) {
 			t.Errorf("one that nobody has declared: %v", err)
 		}
 		if err := s.node(other).Cluster.Quiesce(s.ctx(other)); err != nil {
@@ -129,8 +126,7 @@ func TestMoveRefused(t *testing.T) {
 		if s.node(other).Placer.Ready() == nil {
 			t.Error("a node that drains is ready")
 		}
-		//lint:ignore SA1019 the deprecated method must keep working
-		if err := s.node(string(before.Where)).Placer.Move(s.ctx(string(before.Where)), "drawer", banyan.Atom(other)); err == nil {
+		if err := place.At(before.Where).Move(s.ctx(string(before.Where)), "drawer", banyan.Atom(other)); err == nil {
 			t.Error("it was moved to a node that drains")
 		}
 		if after, err := s.pay("n0@sim", drawer, 1); err != nil || after.Where != before.Where || after.Token != before.Token {
@@ -172,8 +168,7 @@ func TestTakeover(t *testing.T) {
 				if err != nil || r.Where != c.want {
 					t.Errorf("then %+v, %v", r, err)
 				}
-				//lint:ignore SA1019 the deprecated method must keep working
-				if err := s.node("n0@sim").Placer.Move(s.ctx("n0@sim"), "erp", "n0@sim"); err != nil {
+				if err := place.At("n0@sim").Move(s.ctx("n0@sim"), "erp", "n0@sim"); err != nil {
 					t.Error(err)
 				}
 				pass(5 * time.Second)

@@ -50,10 +50,8 @@ func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
 		mailed.Store(0)
 		withShop(t, 3, func(s *shop) {
 			ctx := s.ctx(three[0])
-			//lint:ignore SA1019 the deprecated method must keep working
-			for l, err := range s.node(three[0]).Placer.DeadLetters(ctx) {
-				//lint:ignore SA1019 the deprecated method must keep working
-				must(t, errors.Join(err, s.node(three[0]).Placer.RetryDeadLetter(ctx, l.ID)))
+			for l, err := range place.At(banyan.Atom(three[0])).DeadLetters(ctx) {
+				must(t, errors.Join(err, place.At(banyan.Atom(three[0])).RetryDeadLetter(ctx, l.ID)))
 			}
 			first, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
 			pass(40 * time.Second)
@@ -102,10 +100,8 @@ func TestBackupHasScheduledWork(t *testing.T) {
 		withShop(t, 3, func(s *shop) {
 			node := s.Sim.Node(three[0])
 			ctx := s.On(0)
-			//lint:ignore SA1019 the deprecated method must keep working
-			for l, err := range s.node(three[0]).Placer.DeadLetters(ctx) {
-				//lint:ignore SA1019 the deprecated method must keep working
-				must(t, errors.Join(err, s.node(three[0]).Placer.RetryDeadLetter(ctx, l.ID)))
+			for l, err := range place.At(banyan.Atom(three[0])).DeadLetters(ctx) {
+				must(t, errors.Join(err, place.At(banyan.Atom(three[0])).RetryDeadLetter(ctx, l.ID)))
 			}
 			pass(70 * time.Second)
 			ran.expect(t, "reminder", "cron")

@@ -243,11 +243,10 @@ func TestFailingPostBecomesDeadLetter(t *testing.T) {
 				t.Errorf("got %+v", l)
 			}
 			broken.Delete("bad")
-			//lint:ignore SA1019 the deprecated method must keep working
-			must(t, errors.Join(p.RetryDeadLetter(c.On(0), list[0].ID), p.DiscardDeadLetter(c.On(0), list[1].ID)))
+			at := place.At(c.Service(0).Node.Name())
+			must(t, errors.Join(at.RetryDeadLetter(c.On(0), list[0].ID), at.DiscardDeadLetter(c.On(0), list[1].ID)))
 			for _, id := range []string{list[0].ID, list[1].ID, "nonsense"} {
-				//lint:ignore SA1019 the deprecated method must keep working
-				if err := p.RetryDeadLetter(c.On(0), id); !errors.Is(err, place.ErrNoDeadLetter) {
+				if err := at.RetryDeadLetter(c.On(0), id); !errors.Is(err, place.ErrNoDeadLetter) {
 					t.Errorf("%s: %v", id, err)
 				}
 			}

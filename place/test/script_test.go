@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -138,15 +139,14 @@ func (s *shop) begin(to banyan.Dest[*purse], m scripted) <-chan pursed {
 type placedPurse struct {
 	place.Placed
 	dest banyan.Dest[*purse]
-	name string // for Placer.Move
+	name string // for a move
 }
 
 // moveAway moves the purse to the node after the given one.
 func (p placedPurse) moveAway(s *shop, from banyan.Atom) error {
 	ctx, cancel := context.WithTimeout(s.ctx(s.names[0]), time.Minute)
 	defer cancel()
-	//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
-	return s.node(s.names[0]).Placer.Move(ctx, p.name, other(from))
+	return friend.Of[place.Placer]().Move(ctx, s.node(s.names[0]).Placer, p.name, other(from))
 }
 
 // eachSort runs f as a subtest for each sort of placed process.

@@ -122,7 +122,7 @@ func expectReply(t *testing.T, what, want string) func(string, error) {
 	}
 }
 
-// TestSavedStatesOpen reads states that the first builds saved, before and after the upgrade of their database.
+// TestSavedStatesOpen reads states of a database of version 1, at the start that migrates them and at the next.
 func TestSavedStatesOpen(t *testing.T) {
 	needs.Time(t)
 	dir := unzipSample(t, "../testdata/saved-states.zip")
@@ -136,10 +136,9 @@ func TestSavedStatesOpen(t *testing.T) {
 			expectReply(t, "fields "+when, "{7 map[nuts:3] default}")(banyan.Call(ctx, fields, showFields{}))
 			expectReply(t, "own "+when, "{3 sealed}")(banyan.Call(ctx, own, showOwn{}))
 		}
-		check("before the upgrade")
-		must(t, s.node(sampleNode).DB.Upgrade(s.ctx(sampleNode)))
+		check("at the first start")
 		s.redeclareOn(sampleNode, fields, own)
-		check("after the upgrade")
+		check("at the second start")
 	}, fields, own)
 }
 

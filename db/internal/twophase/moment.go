@@ -13,8 +13,6 @@ import (
 // moment, between the call and the return. Writers are held up for as long as that takes, and then go on. It is for
 // readers who have found no such moment by themselves. A false held says that somebody lost patience meanwhile, and
 // that it must be tried again.
-//
-// All nodes must be able to read txn.VersionHolds.
 func (c *Coordinator) Moment(ctx context.Context, groups []uint64, open func(ctx context.Context, group uint64, here bool) error) (held bool, err error) {
 	id, err := c.newHold(ctx, groups)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/supervisor"
@@ -131,7 +132,7 @@ func TestDrainOutlastsLongPolls(t *testing.T) {
 func moveAll(t *testing.T, c *servicetest.Cluster, placed []place.Placed, node int) {
 	t.Helper()
 	for _, p := range placed {
-		//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
-		must(t, c.Service(0).Placer.Move(c.On(0), p.(interface{ Name() string }).Name(), c.Service(node).Node.Name()))
+		name := p.(interface{ Name() string }).Name()
+		must(t, friend.Of[place.Placer]().Move(c.On(0), c.Service(0).Placer, name, c.Service(node).Node.Name()))
 	}
 }

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:file-ignore SA1019 deprecated functions must keep working
-
 package simulator
 
 import (
@@ -150,7 +148,7 @@ func construct[T any](ctx context.Context, self *banyan.Self) (*T, error) {
 // declareRich declares what depends on the shape. dropped is the form of the amount that the shape does not write.
 func declareRich[F fields[F], E any](w *world, b *build, header E, dropped string) {
 	declareKind := func(name string, given ...place.Option) *place.Kind[*Rich[F]] {
-		given = append(given, place.Defaults(place.Shards(defaultShards)))
+		given = append(given, placeInternals.Defaults(place.Shards(defaultShards)))
 		if w.plan.retypes {
 			given = append(given, place.Drop(dropped))
 		}
@@ -262,7 +260,7 @@ func entriesOf[F fields[F]](list []place.Logged[Entry[F]]) (entries []entry) {
 func (w *world) declarePlain(b *build) {
 	s := w.scenario
 	declareKind := func(name string, given ...place.Option) {
-		given = append(given, place.Defaults(place.Shards(defaultShards)))
+		given = append(given, placeInternals.Defaults(place.Shards(defaultShards)))
 		kind := place.Entities(name, construct[Plain], s.optionsOf(name, given...)...)
 		b.processes[name] = kindProcess(kind, originalHeader{})
 		w.add(b, name, kind)
@@ -275,7 +273,7 @@ func (w *world) declarePlain(b *build) {
 	newGate := func(ctx context.Context, self *banyan.Self) (*Gate, error) {
 		return &Gate{Machine: statem.In(0)}, nodeOf(self).construct(ctx, self)
 	}
-	gates := place.Entities(gate, newGate, s.optionsOf(gate, place.Transactional(), place.Defaults(place.Shards(defaultShards)))...)
+	gates := place.Entities(gate, newGate, s.optionsOf(gate, place.Transactional(), placeInternals.Defaults(place.Shards(defaultShards)))...)
 	b.processes[gate] = kindProcess(gates, originalHeader{})
 	w.add(b, gate, gates)
 

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:file-ignore SA1019 deprecated functions must keep working
-
 package simulator
 
 import (
@@ -263,7 +261,7 @@ func (a actor) cause(e *effect, m Message) (Reply, error) {
 
 func (a actor) post(to process, key string, op *Op, m Message) error {
 	if !op.has(InTx) {
-		if place.InTurn(a.ctx) != (a.self != nil) {
+		if placeInternals.InTurn(a.ctx) != (a.self != nil) {
 			return fmt.Errorf("place.InTurn is wrong for %v", op)
 		}
 		return to.post(a.ctx, key, m, postOptions(op, m.Token)...)

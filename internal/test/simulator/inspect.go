@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//lint:file-ignore SA1019 deprecated functions must keep working
-
 package simulator
 
 import (
@@ -53,7 +51,7 @@ func (o operator) inspect(a *Action) error {
 	if o.plan.uses[desk] {
 		errs = append(errs, errorOf(b.tree.Explain(ctx, "")))
 	}
-	if o.plan.uses[order] && place.Declared(ctx, runsKind) {
+	if o.plan.uses[order] && placeInternals.Declared(ctx, runsKind) {
 		_, _, err := workflow.List(ctx, "", "", 20)
 		errs = append(errs, err)
 		_, _, err = workflow.Find(ctx, workflow.Filter{Workflow: order, Children: true}, "", 20)
@@ -115,7 +113,7 @@ func errorOf[T any](_ T, err error) error { return err }
 
 // listBackup is "banyan backup" with its subcommands.
 func listBackup(backup []byte) error {
-	kinds, err := place.BackupKinds(bytes.NewReader(backup))
+	kinds, err := placeInternals.BackupKinds(bytes.NewReader(backup))
 	if err != nil || kinds[account] == 0 {
 		return err
 	}

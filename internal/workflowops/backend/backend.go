@@ -9,15 +9,16 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
 )
 
 // Declared reports whether the node of ctx has workflows.
-//
-//lint:ignore SA1019 it is deprecated for users, not for this package
-func Declared(ctx context.Context) bool { return place.Declared(ctx, "banyan_workflow") }
+func Declared(ctx context.Context) bool {
+	return friend.Of[place.Placer]().Declared(ctx, "banyan_workflow")
+}
 
 // Runs works on the node of each context.
 type Runs struct{}

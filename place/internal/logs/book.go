@@ -191,16 +191,11 @@ func (b *Book) feed(log string, after store.Seq, limit int) (list []store.LogEnt
 	return list, len(list) == limit, err
 }
 
-// Run waits for ready, loads the positions of the consumers, and deletes entries until the tenure ends.
-func (b *Book) Run(ready <-chan struct{}) {
+// Run loads the positions of the consumers, and deletes entries until the tenure ends.
+func (b *Book) Run() {
 	ctx := b.tenure.Context()
 	b.kind.books.Store(b.shard.Address(), b)
 	context.AfterFunc(ctx, func() { b.kind.books.CompareAndDelete(b.shard.Address(), b) })
-	select {
-	case <-ready:
-	case <-ctx.Done():
-		return
-	}
 	for b.load() != nil {
 		if !pace.Sleep(ctx, pace.ScanRetry) {
 			return

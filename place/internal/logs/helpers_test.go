@@ -210,7 +210,7 @@ type faultyRows struct {
 // injectFaults wraps the rows of a shard. Package store has no seam for that, so it sets the field by reflection.
 func injectFaults(t *testing.T, shard *store.Shard) *faultyRows {
 	t.Helper()
-	rows, err := shard.Rows(t.Context())
+	rows, err := shard.Rows()
 	must(t, err)
 	field := reflect.ValueOf(shard).Elem().FieldByName("rows")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[store.Rows]() {
@@ -265,7 +265,11 @@ func (e *env) acquire(k *Kind, number int) *holder {
 	h := &holder{t: e.t, lease: lease, faults: injectFaults(e.t, shard), ready: make(chan struct{})}
 	h.Book = NewBook(k, lease, shard, e.token)
 	e.work.Go(func() {
-		h.Run(h.ready)
+		select {
+		case <-h.ready:
+			h.Run()
+		case <-lease.Context().Done():
+		}
 		h.returned.Store(true)
 	})
 	return h

@@ -49,7 +49,7 @@ type faultyRows struct {
 // injectFaults wraps the rows of a shard. Package store has no seam for that, so it sets the field by reflection.
 func injectFaults(t *testing.T, shard *store.Shard) *faultyRows {
 	t.Helper()
-	rows, err := shard.Rows(t.Context())
+	rows, err := shard.Rows()
 	must(t, err)
 	field := reflect.ValueOf(shard).Elem().FieldByName("rows")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[store.Rows]() {

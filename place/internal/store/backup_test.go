@@ -31,17 +31,16 @@ func expectBackup(t *testing.T, s *Space, want map[string]Record) {
 
 func TestReadBackupDuringMigration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, upgrade := oldStore(t)
+		d := oldStore(t, openDB(t))
+		want := fill(t, d, "cart", 20)
 		s := declare(t, d, carts)
-		want := fill(t, s, 20)
 		maps.DeleteFunc(want, func(_ string, r Record) bool { return !r.Exists })
 		expectBackup(t, s, want)
-		upgrade()
-		h := hold(s, 2).fence(t)
-		want["k1"] = record("new")
-		put(t, h.of("k1"), "k1", want["k1"])
+		must(t, s.adopt(t.Context(), []string{"cart:k1", "cart:k2"}, keepOriginal))
 		expectBackup(t, s, want)
 		migrate(t, s)
+		want["k1"] = record("new")
+		put(t, hold(s, 2).of("k1"), "k1", want["k1"])
 		expectBackup(t, s, want)
 	})
 }
@@ -60,7 +59,7 @@ func TestReadBackupDuringSplit(t *testing.T) {
 				}
 				writes, err := want[key].writes(key, 0, nil)
 				must(t, err)
-				rows := s.d.rows(s.partID(PartOf(key, shards)), 1, s.Indexed)
+				rows := s.d.rows(s.partID(PartOf(key, shards)), 1, true)
 				must(t, await(t.Context(), func(done func(error)) { rows.Commit(writes, done) }))
 			}
 			expectBackup(t, s, want)

@@ -38,7 +38,7 @@ func (f *families) add(rows []Row) {
 
 // lacks reports whether the shard certainly has no row in the family of k.
 func (r *dbRows) lacks(ctx context.Context, k Key) (bool, error) {
-	if k.isShared() || !r.exclusive() {
+	if k.isShared() || !r.exclusive {
 		return false, nil
 	}
 	f := &r.families

@@ -34,7 +34,7 @@ type outage struct {
 
 // ProbeCommits starts to check whether the database accepts commits. It does not block.
 func (d *DB) ProbeCommits() {
-	if d.upgraded.happened() && d.outage.CompareAndSwap(nil, &outage{}) {
+	if d.outage.CompareAndSwap(nil, &outage{}) {
 		pace.Poke(d.suspect)
 	}
 }

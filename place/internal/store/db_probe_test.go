@@ -14,7 +14,7 @@ func TestRefusedCommitsRecoverWithoutTraffic(t *testing.T) {
 		sim, dbs := openCluster(t, 3)
 		s := openStore(t, dbs[0])
 		must(t, s.openStates(t.Context()))
-		r := s.rows(entityShard("test", 0, 64), 1, func() bool { return true })
+		r := s.rows(entityShard("test", 0, 64), 1, true)
 		if <-begin(r, row("large", strings.Repeat("x", 5<<20))) == nil {
 			t.Fatal("a row that is too large was committed")
 		}

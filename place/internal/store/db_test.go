@@ -22,7 +22,7 @@ func dbBackend(t *testing.T, dbs ...*db.DB) backend {
 	return backend{
 		nodes: len(nodes),
 		rows: func(node, shard int, token uint64) Rows {
-			return nodes[node].rows(entityShard("test", shard, 64), token, func() bool { return true })
+			return nodes[node].rows(entityShard("test", shard, 64), token, true)
 		},
 		transactions: func() uint64 { return logEntries(nodes...) },
 		tooLarge:     5 << 20,
@@ -68,7 +68,7 @@ func TestCloseCompletesCommits(t *testing.T) {
 		d := openDB(t)
 		s := openStore(t, d)
 		must(t, s.openStates(t.Context()))
-		rows := func(shard int) Rows { return s.rows(entityShard("test", shard, 64), 1, func() bool { return true }) }
+		rows := func(shard int) Rows { return s.rows(entityShard("test", shard, 64), 1, true) }
 		r := rows(0)
 		var results []<-chan error
 		for i := range 100 {

@@ -30,12 +30,9 @@
 // # Stores with two methods
 //
 // A [Simple] store has one row per name and a token in each row. Its wake-up times are hints in a separate table.
-// Users' stores are simple, and so is the table banyan_place, which holds all states until the database is upgraded.
 //
 // # Migration
 //
-// After the upgrade, the holder of each shard finishes its operations on banyan_place and then writes its fence.
-// From then on it moves a row to the new table before it uses the key. When all shards of a kind have a fence,
-// [Space.Migrate] moves the remaining rows and marks the kind as migrated. Each move is one transaction that also
-// deletes the old row, or marks it if another kind shares it, so it can be repeated at any time.
+// A database below version 2 has its states in the table banyan_place. [Space.Migrate] copies those of a kind before
+// a node serves it, and a single process copies its own when it is first loaded: see migrate.go.
 package store

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -15,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/etf"
 )
 
 // The values in this file, and the file that it reads, describe databases that exist. Never change them to make a test
@@ -44,7 +47,11 @@ func TestStoredSlots(t *testing.T) {
 func TestStoredRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() // when the clock of a bubble begins
-		d, upgrade := oldStore(t)
+		d := oldStore(t, openDB(t))
+		putOld(t, d, "cart", "ann", 0x0102, record("state", at+60e6))
+		putOld(t, d, "cart", "bob", 0x0102, record(""))
+		putOld(t, d, "cart", "only read", 0x0102, Record{})
+		putOld(t, d, "till", "", 3, record("money"))
 		space := declare(t, d, Kind{Name: "cart", Shards: 2, Expire: time.Hour})
 		h, single := hold(space, 0x0102), declareProcess(t, d, "till").Shard(0, 3)
 		write := func() {
@@ -53,11 +60,16 @@ func TestStoredRows(t *testing.T) {
 			load(t, h.of("only read"), "only read")
 			put(t, single, "", changedAt(at, record("money")))
 		}
-		write()
 		got := "before the upgrade\n" + storedRows(t, d)
-		upgrade()
-		h.fence(t)
 		migrate(t, space)
+		row, _, err := tablesOf(d).kinds.Dirty(t.Context(), "cart")
+		must(t, err)
+		row.CopiedAt = at
+		kind, kindErr := etf.Marshal(row)
+		original, originalErr := etf.Marshal(dump(t, d, tablesOf(d).legacy)["cart:bob"])
+		must(t, errors.Join(kindErr, originalErr))
+		compareStored(t, fmt.Sprintf("%x\n%x\n", kind, original), "originals.txt")
+		startLater(t, space, keepOriginals)
 		write() // replaces the times that the migration took from the clock
 		for _, s := range h {
 			_, err := s.IndexExpiry(t.Context(), func(keys []string) { t.Errorf("keys without a due row: %q", keys) })

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,36 +77,9 @@ func openCluster(t *testing.T, n int) (*banyantest.Sim, []*db.DB) {
 	return sim, dbs
 }
 
-// oldVersion makes new databases appear not to be upgraded, until done is set.
-type oldVersion struct{ done atomic.Bool }
-
-var oldVersions sync.Map // *db.DB to *oldVersion
-
-func (v *oldVersion) Upgraded(d *db.DB) bool { return v.done.Load() && hooks.Upgraded(d) }
-
-func (v *oldVersion) ConfirmUpgraded(ctx context.Context, d *db.DB) (bool, error) {
-	if !v.done.Load() {
-		return false, nil
-	}
-	return hooks.ConfirmUpgraded(ctx, d)
-}
-
-// beforeUpgrade must be called before openStore. After upgrade, each store notices within pollInterval.
-func beforeUpgrade(t *testing.T, dbs ...*db.DB) (upgrade func()) {
-	v := &oldVersion{}
-	for _, d := range dbs {
-		oldVersions.Store(d, v)
-		t.Cleanup(func() { oldVersions.Delete(d) })
-	}
-	return func() { v.done.Store(true) }
-}
-
 // openStore is a node's start. Several stores on one database stand for several nodes.
 func openStore(t *testing.T, d *db.DB) *DB {
 	s := Open(t.Context(), d, &wallclock.Clock{})
-	if v, ok := oldVersions.Load(d); ok {
-		s.versions = v.(*oldVersion)
-	}
 	t.Cleanup(s.Close)
 	return s
 }

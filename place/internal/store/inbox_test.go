@@ -20,7 +20,7 @@ func TestInboxLargerThanOnePage(t *testing.T) {
 		for i := range streams * each {
 			rows = append(rows, Row{Key: post(i/each, i%each).key(), Value: []byte{1}})
 		}
-		first, err := hold(space, 1)[0].Rows(t.Context())
+		first, err := hold(space, 1)[0].Rows()
 		must(t, err)
 		must(t, await(t.Context(), func(done func(error)) { first.Commit(rows, done) }))
 

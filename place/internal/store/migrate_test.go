@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -19,23 +18,37 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 var carts = Kind{Name: "cart", Shards: 4}
 
-// oldStore returns a store on a database that has not been upgraded. upgrade returns when the store has noticed.
-func oldStore(t *testing.T) (d *DB, upgrade func()) {
-	database := openDB(t)
-	raise := beforeUpgrade(t, database)
-	d = openStore(t, database)
-	return d, func() { raise(); <-d.upgraded.c }
+// oldStore returns a store whose tables are open, for putOld.
+func oldStore(t *testing.T, database *db.DB) *DB {
+	d := openStore(t, database)
+	must(t, d.openStates(t.Context()))
+	return d
+}
+
+// putOld stores a record as a database of version 1 has it. key is "" for a single process.
+func putOld(t *testing.T, d *DB, name, key string, token uint64, r Record) {
+	t.Helper()
+	must(t, d.db.Update(t.Context(), func(tx *db.Tx) error { return writeOld(tx, d, name, key, token, r) }))
+}
+
+func writeOld(tx *db.Tx, d *DB, name, key string, token uint64, r Record) (err error) {
+	if at := r.FirstReminder(); at != 0 && key != "" {
+		err = tablesOf(d).hints.Put(tx, hintKey(name, key), hintRow{at, token})
+	}
+	if key != "" {
+		name += ":" + key
+	}
+	return errors.Join(err, tablesOf(d).legacy.Put(tx, name, legacyRow{token, r.Exists, r.Version, r.Data, r.Reminders, nil}))
 }
 
 // fill stores n keys in the old table. Every third has a reminder, and every fifth was only read.
-func fill(t *testing.T, s *Space, n int) map[string]Record {
+func fill(t *testing.T, d *DB, kind string, n int) map[string]Record {
 	records := map[string]Record{}
-	must(t, s.d.db.Update(t.Context(), func(tx *db.Tx) (err error) {
+	must(t, d.db.Update(t.Context(), func(tx *db.Tx) (err error) {
 		for i := range n {
 			key := fmt.Sprint("k", i)
 			r := record(key)
@@ -43,35 +56,29 @@ func fill(t *testing.T, s *Space, n int) map[string]Record {
 				r = Record{}
 			} else if i%3 == 0 {
 				r = record(key, in(time.Hour)+int64(i))
-				err = errors.Join(err, tablesOf(s.d).hints.Put(tx, hintKey(s.name, key), hintRow{r.FirstReminder(), 1}))
 			}
 			records[key] = r
-			err = errors.Join(err, tablesOf(s.d).legacy.Put(tx, s.simpleName(key), legacyRow{1, r.Exists, r.Version, r.Data, r.Reminders, nil}))
+			err = errors.Join(err, writeOld(tx, d, kind, key, 1, r))
 		}
 		return err
 	}))
 	return records
 }
 
-// fence does what the holders do when they notice the upgrade.
-func (h holder) fence(t *testing.T) holder {
-	t.Helper()
-	for _, s := range h {
-		_, err := s.Due(t.Context(), FirstWake, 1)
-		must(t, err)
-	}
-	return h
-}
+var noLog = slog.New(slog.DiscardHandler)
 
 func migrate(t *testing.T, s *Space) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	var log strings.Builder
-	s.Migrate(ctx, slog.New(slog.NewTextHandler(&log, nil)))
-	if !s.Indexed() {
-		t.Fatalf("the migration of %q did not finish:\n%.500s", s.name, log.String())
-	}
+	must(t, s.Migrate(t.Context(), noLog))
+}
+
+// startLater starts the kind of s on a node whose clock is d ahead, and waits for what that does in the background.
+func startLater(t *testing.T, s *Space, d time.Duration) {
+	t.Helper()
+	later := openStore(t, s.d.db)
+	later.clock.SetOffset(d)
+	migrate(t, declare(t, later, Kind{Name: s.name, Shards: s.shards, Expire: s.expire}))
+	pass(time.Minute)
 }
 
 // storedKeys lists the keys of a kind in the table of shards.
@@ -85,10 +92,11 @@ func storedKeys(t *testing.T, s *Space) map[string]bool {
 	return keys
 }
 
-// checkMigrated checks that the old tables are empty and that the kind has exactly the given records.
+// checkMigrated checks that the kind has exactly the given records, and that the old tables are emptied in the end.
 func checkMigrated(t *testing.T, h holder, want map[string]Record) {
 	t.Helper()
 	d := h[0].space.d
+	startLater(t, h[0].space, keepOriginals-time.Second)
 	if rows, hints := dump(t, d, tablesOf(d).legacy), dump(t, d, tablesOf(d).hints); len(rows)+len(hints) > 0 {
 		t.Errorf("%d rows and %d hints are left in the old tables", len(rows), len(hints))
 	}
@@ -106,26 +114,21 @@ func checkMigrated(t *testing.T, h holder, want map[string]Record) {
 // Saved rows move, rows that were only read are dropped, and hints become due rows.
 func TestMigration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, upgrade := oldStore(t)
+		d := oldStore(t, openDB(t))
+		want := fill(t, d, "cart", 2*migrationBatch+10)
 		k := carts
 		k.Expire = 24 * time.Hour
 		space := declare(t, d, k)
-		want := fill(t, space, 2*migrationBatch+10)
+		began := now()
+		migrate(t, space)
 		h := hold(space, 2)
 		var wakes []Wake
-		for _, s := range h {
-			hints, err := s.Hints(t.Context())
-			must(t, err)
-			wakes = append(wakes, hints...)
-		}
-		upgrade()
-		upgraded := now()
-		h.fence(t)
-		migrate(t, space)
-		checkMigrated(t, h, want)
-		for key := range want {
-			if _, r := load(t, h.of(key), key); r.Exists && len(r.Reminders) == 0 {
-				wakes = append(wakes, Wake{max(r.Changed, upgraded) + k.Expire.Microseconds(), key}) // counted from the move
+		for key, old := range want {
+			_, r := load(t, h.of(key), key)
+			if at := old.FirstReminder(); at != 0 {
+				wakes = append(wakes, Wake{at, key})
+			} else if old.Exists {
+				wakes = append(wakes, Wake{max(r.Changed, began) + k.Expire.Microseconds(), key}) // counted from the move
 			}
 		}
 		for i, s := range h {
@@ -133,35 +136,8 @@ func TestMigration(t *testing.T) {
 			slices.SortFunc(want, func(a, b Wake) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.Key, b.Key)) })
 			expectDue(t, s, want...)
 		}
-		if !declare(t, openStore(t, d.db), k).Indexed() {
+		if !declare(t, openStore(t, d.db), k).recorded.Migrated {
 			t.Error("a node that starts later does not know that the kind is migrated")
-		}
-	})
-}
-
-// No row moves until every shard has a fence. Entries that were loaded from the old table keep working.
-func TestMigrationWaitsForAllHolders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d, upgrade := oldStore(t)
-		space := declare(t, d, carts)
-		want := fill(t, space, 20)
-		h := hold(space, 2)
-		entries := map[string]*Entry{}
-		for key := range want {
-			entries[key], _ = load(t, h.of(key), key)
-		}
-		go space.Migrate(t.Context(), slog.New(slog.DiscardHandler))
-		upgrade()
-		h[1:].fence(t)
-		pass(5 * pollInterval)
-		if n := len(dump(t, d, tablesOf(d).legacy)); n != len(want) || space.Indexed() {
-			t.Fatalf("%d of %d rows are left while a shard has no fence", n, len(want))
-		}
-		h.fence(t)
-		<-space.Migrated()
-		for key, e := range entries {
-			want[key] = record("new", in(time.Minute))
-			must(t, save(e, want[key]))
 		}
 		checkMigrated(t, h, want)
 	})
@@ -185,33 +161,34 @@ func (f *fuse) Deadline() (time.Time, bool) {
 // resumed in a new database.
 func TestMigrationResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, upgrade := oldStore(t)
-		space := declare(t, d, carts)
-		want := fill(t, space, 3*migrationBatch)
-		upgrade()
-		h := hold(space, 2).fence(t)
-		want["k1"], want["k98"], want["k99"] = record("changed"), record("changed", in(time.Minute)), Record{}
-		for _, key := range []string{"k1", "k98", "k99"} {
-			put(t, h.of(key), key, want[key])
-		}
+		d := oldStore(t, openDB(t))
+		want := fill(t, d, "cart", 3*migrationBatch)
 		var backup bytes.Buffer
-		for calls := int64(1); !space.Indexed(); calls++ {
+		var space *Space
+		for calls := int64(1); ; calls++ {
 			space = declare(t, openStore(t, d.db), carts)
 			f := &fuse{}
 			f.Context, f.cancel = context.WithTimeout(t.Context(), time.Minute)
 			f.left.Store(calls)
-			space.Migrate(f, slog.New(slog.DiscardHandler))
+			err := space.Migrate(f, noLog)
 			f.cancel()
-			if f.left.Load() > 0 && !space.Indexed() {
-				t.Fatal("the migration did not finish without an interruption")
+			if err == nil {
+				break
 			}
-			old, moved := dump(t, d, tablesOf(d).legacy), storedKeys(t, space)
+			if f.left.Load() > 0 {
+				t.Fatal("the migration failed without an interruption:", err)
+			}
+			old, moved, left := dump(t, d, tablesOf(d).legacy), storedKeys(t, space), 0
 			for key, r := range want {
-				if _, left := old[space.simpleName(key)]; r.Exists && left == moved[key] {
-					t.Fatalf("interruption %d: key %q is in the old table: %v, in the new one: %v", calls, key, left, moved[key])
+				row := old[space.simpleName(key)]
+				if r.Exists && (!row.Saved || len(row.Copied) > 0 != moved[key]) {
+					t.Fatalf("interruption %d: key %q has the original %+v, and a copy: %v", calls, key, row, moved[key])
+				}
+				if r.Exists && !moved[key] {
+					left++
 				}
 			}
-			if backup.Len() == 0 && len(old) > 0 && len(moved) > 2 {
+			if backup.Len() == 0 && left > 0 && len(moved) > 0 {
 				must(t, d.db.Backup(t.Context(), &backup))
 			}
 		}
@@ -223,162 +200,161 @@ func TestMigrationResumes(t *testing.T) {
 		restored := openDB(t)
 		must(t, restored.Restore(t.Context(), &backup))
 		space = declare(t, openStore(t, restored), carts)
-		if space.Indexed() {
-			t.Fatal("the restored kind counts as migrated")
-		}
-		h = hold(space, 4)
-		expect(t, h.of("k97"), "k97", want["k97"]) // not moved yet
 		migrate(t, space)
-		checkMigrated(t, h, want)
+		checkMigrated(t, hold(space, 4), want)
 	})
 }
 
-// Three nodes load, save and delete keys before, during and after the migration, which two of them run at once.
-func TestMigrationUnderTraffic(t *testing.T) {
-	needs.Time(t)
-	t.Parallel()
+// Three nodes start together, and one of them dies meanwhile.
+func TestMigrationOnSeveralNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, dbs := openCluster(t, 3)
-		upgrade := beforeUpgrade(t, dbs...)
+		sim, dbs := openCluster(t, 3)
+		want := fill(t, oldStore(t, dbs[0]), "cart", 4*migrationBatch)
 		var spaces []*Space
 		for _, d := range dbs {
 			spaces = append(spaces, declare(t, openStore(t, d), carts))
-			pass(pollInterval / 4) // the nodes notice each step at different times
 		}
-		const workers, keysEach = 8, 40
-		want := fill(t, spaces[0], workers*keysEach)
-		var h holder
+		dying, die := context.WithCancel(t.Context())
 		var work sync.WaitGroup
-		for i := range carts.Shards {
-			s := spaces[i%len(spaces)].Shard(i, 2)
-			h = append(h, s)
+		work.Go(func() {
+			if spaces[0].Migrate(dying, noLog) == nil {
+				t.Error("the migration had finished before the node died")
+			}
+		})
+		for _, s := range spaces[1:] {
 			work.Go(func() {
-				<-s.space.Upgraded()
-				if _, err := s.Due(t.Context(), FirstWake, 1); err != nil {
+				if err := s.Migrate(t.Context(), noLog); err != nil {
 					t.Error(err)
 				}
 			})
 		}
-		var mu sync.Mutex
-		var stop atomic.Bool
-		for w := range workers {
-			work.Go(func() {
-				rng := rand.New(rand.NewPCG(2, uint64(w)))
-				for i := 0; !stop.Load(); i++ {
-					key := fmt.Sprint("k", w*keysEach+rng.IntN(keysEach))
-					mu.Lock()
-					last := want[key]
-					mu.Unlock()
-					e, r, err := h.of(key).Load(t.Context(), key)
-					if err != nil || !same(r, last) {
-						t.Errorf("load %q: got %s, %v, want %s", key, describe(r), err, describe(last))
-						return
-					}
-					for range rng.IntN(3) {
-						pass(time.Duration(rng.IntN(60)) * time.Millisecond)
-						last = []Record{{}, record(fmt.Sprint(i)), record(fmt.Sprint(i), in(time.Hour))}[rng.IntN(3)]
-						if err := save(e, last); err != nil {
-							t.Errorf("save %q: %v", key, err)
-							return
-						}
-					}
-					mu.Lock()
-					want[key] = last
-					mu.Unlock()
-				}
-			})
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		for _, s := range spaces[:2] {
-			work.Go(func() { s.Migrate(ctx, slog.New(slog.DiscardHandler)) })
-		}
-		pass(pollInterval / 2)
-		upgrade()
-		for _, s := range spaces {
-			select {
-			case <-s.Migrated():
-			case <-ctx.Done():
-				t.Error("the migration did not finish")
-			}
-		}
-		pass(pollInterval / 2)
-		stop.Store(true)
+		pass(100 * time.Millisecond)
+		sim.Kill(nodeName(0))
+		die()
 		work.Wait()
+		h := hold(spaces[1], 2)
+		for key, r := range want {
+			expect(t, h.of(key), key, r)
+		}
+	})
+}
+
+// A node that is slow to migrate does not undo what a holder has saved or deleted since.
+func TestLateMigrationChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := oldStore(t, openDB(t))
+		want := fill(t, d, "cart", 10)
+		space, late := declare(t, d, carts), declare(t, openStore(t, d.db), carts)
+		migrate(t, space)
+		h := hold(space, 2)
+		want["k1"], want["k2"], want["k3"] = record("changed"), Record{}, Record{}
+		for _, key := range []string{"k1", "k2", "k3"} {
+			put(t, h.of(key), key, want[key])
+		}
+		migrate(t, late)
 		checkMigrated(t, h, want)
 	})
 }
 
-// A holder that has not noticed the upgrade cannot write to the old table what its successor has moved or deleted.
-func TestOldTableIsFencedByMove(t *testing.T) {
+// A holder that the old table refused is still refused.
+func TestMigrationKeepsFence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		database := openDB(t)
-		upgrade := beforeUpgrade(t, database)
-		k := Kind{Name: "cart", Shards: 1}
-		old := declare(t, openStore(t, database), k).Shard(0, 1)
-		entries := []*Entry{put(t, old, "kept", record("v")), put(t, old, "deleted", record("v"))}
-		upgrade() // the first store will not poll before the test is over
-		next := declare(t, openStore(t, database), k).Shard(0, 2)
-		expect(t, next, "kept", record("v"))
-		put(t, next, "deleted", Record{})
-		for _, e := range entries {
-			if err := save(e, record("stale")); !errors.Is(err, ErrStale) {
-				t.Errorf("save %q: got %v, want ErrStale", e.key, err)
-			}
+		d := oldStore(t, openDB(t))
+		putOld(t, d, "cart", "k", 5, record("v"))
+		space := declare(t, d, Kind{Name: "cart", Shards: 1})
+		migrate(t, space)
+		if _, _, err := space.Shard(0, 4).Load(t.Context(), "k"); !errors.Is(err, ErrStale) {
+			t.Errorf("got %v, want ErrStale", err)
 		}
-		if _, _, err := old.Load(t.Context(), "deleted"); !errors.Is(err, ErrStale) {
-			t.Errorf("load: got %v, want ErrStale", err)
-		}
-		migrate(t, next.space)
-		checkMigrated(t, holder{next}, map[string]Record{"kept": record("v"), "deleted": {}})
+		expect(t, space.Shard(0, 5), "k", record("v"))
 	})
 }
 
-// Processes that shared a row each get a copy, whichever of them comes first, and are independent from then on.
+// Processes that shared a row each get a copy, and are independent from then on. That holds whichever comes first, and
+// also if the others are declared only by nodes that start days later.
 func TestMigrationOfSharedNames(t *testing.T) {
-	for mover := range 4 {
+	for first := range 3 {
 		synctest.Test(t, func(t *testing.T) {
-			d, upgrade := oldStore(t)
-			orders := hold(declare(t, d, Kind{Name: "order", Shards: 4}), 1)
-			drafts := hold(declare(t, d, Kind{Name: "order:draft", Shards: 2}), 1)
-			others := hold(declare(t, d, Kind{Name: "orders", Shards: 1}), 1)
+			d := oldStore(t, openDB(t))
+			putOld(t, d, "order", "draft:7", 1, record("shared"))
+			putOld(t, d, "orders", "7", 1, record("other"))
 			keys := []string{"draft:7", "7", ""}
-			shards := []*Shard{orders.of(keys[0]), drafts.of(keys[1]), declareProcess(t, d, "order:draft:7").Shard(0, 1)}
-			put(t, shards[0], keys[0], record("shared"))
-			put(t, others[0], "7", record("other"))
-			upgrade()
-			if mover < len(shards) {
-				expect(t, shards[mover], keys[mover], record("shared"))
+			kind := func(name, key string) *Shard {
+				space := declare(t, openStore(t, d.db), Kind{Name: name, Shards: 4})
+				migrate(t, space)
+				return hold(space, 1).of(key)
 			}
-			migrate(t, orders.fence(t)[0].space)
-			for i, s := range shards {
-				expect(t, s, keys[i], record("shared"))
-				put(t, s, keys[i], Record{})
+			starts := []func() *Shard{
+				func() *Shard { return kind("order", keys[0]) },
+				func() *Shard { return kind("order:draft", keys[1]) },
+				func() *Shard { return declareProcess(t, openStore(t, d.db), "order:draft:7").Shard(0, 1) },
 			}
-			migrate(t, drafts.fence(t)[0].space)
+			shards := make([]*Shard, len(starts))
+			for n := range starts {
+				i := (first + n) % len(starts)
+				shards[i] = starts[i]()
+				expect(t, shards[i], keys[i], record("shared"))
+				put(t, shards[i], keys[i], Record{})
+				if keys[i] != "" {
+					startLater(t, shards[i].space, keepOriginals-time.Hour)
+				}
+			}
+			for range 2 { // with the original, and without
+				for i, s := range shards {
+					expect(t, s, keys[i], Record{})
+				}
+				startLater(t, shards[0].space, keepOriginals)
+			}
 			if rows := dump(t, d, tablesOf(d).legacy); len(rows) != 1 || !rows["orders:7"].Saved {
 				t.Errorf("old table: got %v, want only the row of another kind", rows)
-			}
-			for i, s := range shards {
-				expect(t, s, keys[i], Record{})
 			}
 		})
 	}
 }
 
-// A batch that is too large for one transaction is split.
+// A reminder of kind "order:draft" does not also wake an entity of kind "order".
+func TestSharedNameKeepsOneReminder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, at := oldStore(t, openDB(t)), in(time.Hour)
+		putOld(t, d, "order:draft", "7", 1, record("v", at))
+		orders, drafts := declare(t, d, Kind{Name: "order", Shards: 1}), declare(t, d, Kind{Name: "order:draft", Shards: 1})
+		migrate(t, orders)
+		migrate(t, drafts)
+		expectDue(t, drafts.Shard(0, 1), Wake{at, "7"})
+		expectDue(t, orders.Shard(0, 1))
+	})
+}
+
+// The migration leaves the hints of a kind in a user's store alone.
+func TestMigrationKeepsHintsOfUserStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := oldStore(t, openDB(t))
+		orders := declare(t, d, Kind{Name: "order", Shards: 1, Simple: mapStore{}}).Shard(0, 1)
+		put(t, orders, "draft:7", record("v", in(time.Hour)))
+		putOld(t, d, "order:draft", "7", 1, record("v"))
+		migrate(t, declare(t, d, Kind{Name: "order:draft", Shards: 1}))
+		if hints, err := orders.Hints(t.Context()); err != nil || len(hints) != 1 {
+			t.Errorf("got hints %v, %v, want one", hints, err)
+		}
+	})
+}
+
+// A batch that is too large for one transaction is split. With so many keys, some originals are in the Raft group of
+// their copies, where the two do not fit into one entry.
 func TestMigrationOfLargeRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d, upgrade := oldStore(t)
-		space := declare(t, d, Kind{Name: "cart", Shards: 1})
-		want, h := fill(t, space, 10), hold(space, 1)
-		for _, key := range []string{"k1", "k2", "k7"} {
-			want[key] = record(strings.Repeat(key, 3<<19))
-			put(t, h[0], key, want[key])
+		d := oldStore(t, openDB(t))
+		want := fill(t, d, "cart", 10)
+		for i := range 24 {
+			key := fmt.Sprint("large", i)
+			want[key] = record(strings.Repeat("x", 3<<20))
+			putOld(t, d, "cart", key, 1, want[key])
 		}
-		upgrade()
-		h.fence(t)
+		space := declare(t, d, Kind{Name: "cart", Shards: 1})
 		migrate(t, space)
-		checkMigrated(t, h, want)
+		if n := len(dump(t, d, tablesOf(d).legacy)); n >= 8+24 {
+			t.Errorf("all %d originals were kept: none was in the group of its copy", n)
+		}
+		checkMigrated(t, hold(space, 1), want)
 	})
 }

@@ -87,7 +87,7 @@ func (e *Entry) Receipt(ctx context.Context, id string) (r Receipt, ok bool, err
 }
 
 func (e *Entry) receiptRow(ctx context.Context, id string) (r Receipt, ok bool, err error) {
-	rows, err := e.shard.Rows(ctx)
+	rows, err := e.shard.Rows()
 	row := Row{Key: receiptKey(e.key, id)}
 	if err == nil {
 		row.Value, ok, err = rows.Get(ctx, row.Key)

@@ -21,12 +21,9 @@ type Shard struct {
 	// OnRelease is called after a commit that may have stored a Release. It must not block. Set it first.
 	OnRelease func()
 
+	rows Rows // nil for a Simple store
+
 	mu sync.Mutex
-	// rows is set once the shard uses the table of shards. It must not be used before simpleOps has dropped to 0.
-	rows      Rows
-	confirmed bool          // the database was not upgraded when this holder began
-	simpleOps int           // operations under way on a Simple store
-	drained   chan struct{} // closed when simpleOps drops to 0; nil if nobody waits
 	// busy has the keys on which a Simple store is working, perhaps beyond its timeout. The channel closes afterwards.
 	busy  map[string]chan struct{}
 	slots chan struct{} // limits concurrent saves to a Simple store
@@ -43,7 +40,13 @@ func (s *Space) Shard(number int, token uint64) *Shard {
 
 // ShardFor is Shard for a part that a split may have created.
 func (s *Space) ShardFor(part Part, token uint64) *Shard {
-	return &Shard{space: s, part: part, token: token, OnRelease: func() {}, slots: make(chan struct{}, simpleSaves)}
+	shard := &Shard{space: s, part: part, token: token, OnRelease: func() {}, slots: make(chan struct{}, simpleSaves)}
+	if s.InDB() {
+		rows := s.d.rows(shard.id(), token, s.shards > 0)
+		rows.indexes = s.indexes
+		shard.rows = rows
+	}
+	return shard
 }
 
 func (s *Shard) id() shardID { return s.space.partID(s.part) }
@@ -51,76 +54,20 @@ func (s *Shard) id() shardID { return s.space.partID(s.part) }
 // Group returns the Raft group of the shard's rows.
 func (s *Shard) Group() uint64 { return s.space.Group(s.part) }
 
-// enter returns the shard's rows. If it has none yet, the caller uses the Simple store and then calls leave.
-func (s *Shard) enter(ctx context.Context) (Rows, error) {
-	space := s.space
-	s.mu.Lock()
-	if space.simple == nil && s.rows == nil && !s.confirmed && !space.Indexed() {
-		s.mu.Unlock()
-		ctx, cancel := context.WithTimeout(ctx, Timeout)
-		defer cancel()
-		// An earlier holder may have heard of the upgrade before this node.
-		if _, err := space.d.confirmUpgraded(ctx); err != nil {
-			return nil, err
-		}
-		s.mu.Lock()
-		s.confirmed = true
-	}
-	if s.rows == nil && (space.simple != nil || !space.d.upgraded.happened() && !space.Indexed()) {
-		s.simpleOps++
-		s.mu.Unlock()
-		return nil, nil
-	}
+// Rows returns the shard's rows. It fails for a Simple store.
+func (s *Shard) Rows() (Rows, error) {
 	if s.rows == nil {
-		rows := space.d.rows(s.id(), s.token, space.Indexed)
-		s.rows, rows.indexes = rows, space.indexes
+		return nil, errors.New("the shard is not stored in the database")
 	}
-	if s.simpleOps > 0 && s.drained == nil {
-		s.drained = make(chan struct{})
-	}
-	rows, drained := s.rows, s.drained
-	s.mu.Unlock()
-	if drained != nil {
-		select {
-		case <-drained:
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		}
-	}
-	return rows, nil
+	return s.rows, nil
 }
 
-func (s *Shard) leave() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.simpleOps--
-	if s.simpleOps == 0 && s.drained != nil {
-		close(s.drained)
-		s.drained = nil
-	}
-}
-
-// Rows returns the shard's rows. It fails before the database is upgraded.
-func (s *Shard) Rows(ctx context.Context) (Rows, error) {
-	rows, err := s.enter(ctx)
-	if err == nil && rows == nil {
-		s.leave()
-		err = errors.New("the shard is not stored in the table of shards")
-	}
-	return rows, err
-}
-
-// scan is Rows.Scan. A shard that has no rows yet is empty.
+// scan is Rows.Scan. A shard in a Simple store has no rows.
 func (s *Shard) scan(ctx context.Context, from Key, limit int) ([]Row, error) {
-	rows, err := s.enter(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if rows == nil {
-		s.leave()
+	if s.rows == nil {
 		return nil, nil
 	}
-	return rows.Scan(ctx, from, limit)
+	return s.rows.Scan(ctx, from, limit)
 }
 
 // Wake says that the entity of a key must be woken at a time.

@@ -36,7 +36,7 @@ func takeOver(t *testing.T, space *Space, token uint64) (*Shard, *countedRows) {
 
 func commitRows(t *testing.T, s *Shard, writes ...Row) {
 	t.Helper()
-	rows, err := s.Rows(t.Context())
+	rows, err := s.Rows()
 	must(t, err)
 	must(t, await(t.Context(), func(done func(error)) { rows.Commit(writes, done) }))
 }

@@ -15,7 +15,7 @@ import (
 // A turn stores its trail (see package calltrail) as a receipt. That of a post or reminder is perpetual: it lasts until
 // its work is gone, and is then deleted. So it needs no hint in the family ttl, which would outlast it.
 //
-// Release 47d429b8 writes such hints, also during a deploy or after a rollback. Each holder therefore sweeps them once.
+// Stored data may have such hints. Each holder therefore sweeps them once.
 
 // TrailPrefix begins the id of a receipt that has a trail. To commit such a receipt without an outcome deletes its row.
 const TrailPrefix = "t"

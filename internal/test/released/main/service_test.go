@@ -343,8 +343,7 @@ func (c *runningService) check(stage string, writes int) {
 		c.await("the next reminder of "+key(i)+" "+stage, func() error {
 			ctx, cancel := context.WithTimeout(c.ctx, 30*time.Second)
 			defer cancel()
-			//lint:ignore SA1019 the deprecated method must keep working
-			info, err := c.s.Placer.Entity(ctx, "cart", key(i))
+			info, err := place.At(c.s.Node.Name()).Entity(ctx, "cart", key(i))
 			if err == nil && !info.Remind.Equal(want) {
 				err = fmt.Errorf("due at %v, want %v", info.Remind, want)
 			}

@@ -173,7 +173,7 @@ func has(what string, m *sync.Map, k any) func() error {
 }
 
 func letters(on context.Context, s *service.Service) (ids []string) {
-	for l, err := range s.Placer.DeadLetters(on) {
+	for l, err := range place.At(s.Node.Name()).DeadLetters(on) {
 		ids = append(ids, get(l, err).ID)
 	}
 	return ids
@@ -201,7 +201,7 @@ func write(on context.Context, s *service.Service) {
 func check(on context.Context, s *service.Service) {
 	eventually(func() error { return same("dead letters", len(letters(on, s)), keys) })
 	for _, id := range letters(on, s) {
-		get(0, s.Placer.RetryDeadLetter(on, id))
+		get(0, place.At(s.Node.Name()).RetryDeadLetter(on, id))
 	}
 	for i := range keys {
 		page, _, err := replies.Page(on, key(i), "", 10, place.Newest)

@@ -169,7 +169,7 @@ func has(what string, m *sync.Map, k any) func() error {
 }
 
 func letters(on context.Context, s *service.Service) (ids []string) {
-	for l, err := range s.Placer.DeadLetters(on) {
+	for l, err := range place.At(s.Node.Name()).DeadLetters(on) {
 		ids = append(ids, get(l, err).ID)
 	}
 	return ids
@@ -209,7 +209,7 @@ func write(on context.Context, s *service.Service) {
 func check(on context.Context, s *service.Service) {
 	eventually(func() error { return same("dead letters", len(letters(on, s)), keys) })
 	for _, id := range letters(on, s) {
-		get(0, s.Placer.RetryDeadLetter(on, id))
+		get(0, place.At(s.Node.Name()).RetryDeadLetter(on, id))
 	}
 	for i := range keys {
 		go connect(on, key(i))
