@@ -176,6 +176,6 @@ func TestEntityLogCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	await(`{"index":"mail","value":"same","key":"bob"}`, "duplicates", "diary", "-o", "jsonl")
+	await(0, `{"index":"mail","value":"same","key":"bob"}`, "duplicates", "diary", "-o", "jsonl")
 	want(0, "mail   same   ann", "duplicates", "diary")
 }

@@ -30,7 +30,7 @@ From then on, the waits of all runs time out as usual. Runs that are already par
 CONTINUED counts them. No step gets new attempts, and a signal that waits in an outbox still beats the timeout.
 
 It works while work is paused, and is safe to repeat or interrupt. It applies only to the last restore. It cannot be
-reversed, and needs --confirm. The exit code is 1 if the cluster was not restored, or the node runs an older build.`,
+reversed, and needs --confirm. The exit code is 1 if the cluster was not restored.`,
 		Example: "  banyan workflow accept-timeouts --confirm --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if !confirmed {
