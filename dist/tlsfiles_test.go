@@ -14,6 +14,7 @@ import (
 func TestTLSFilesAsPeopleSaveThem(t *testing.T) {
 	for name, save := range map[string]func(string) string{
 		"mark":   func(s string) string { return "\ufeff" + strings.ReplaceAll(s, "\n", " \r\n") },
+		"CR":     func(s string) string { return strings.ReplaceAll(s, "\n", "\r") },
 		"UTF-16": func(s string) string { return "\xfe\xff\x00" + strings.Join(strings.Split(s, ""), "\x00") },
 	} {
 		c := newAuthority(t).good(t, "a", "h")

@@ -16,6 +16,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -180,6 +181,9 @@ func variable(name string) string {
 // isServiceLink reports whether BANYAN_PORT was set by Kubernetes, for a Service that happens to be named banyan.
 func isServiceLink(value string) bool { return strings.Contains(value, "://") }
 
+// swallowedVariable matches a value from a file of variables whose lines end in CR alone.
+var swallowedVariable = regexp.MustCompile(`\r\w+=`)
+
 // read takes the settings in: flags before variables.
 func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 	if err := c.flags.Parse(setting.Args(args)); err != nil {
@@ -216,6 +220,10 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 			return
 		}
 		c.sources[f.Name] = source
+		if swallowedVariable.MatchString(v) {
+			errs = append(errs, fmt.Errorf("%s contains the next line of its file: save the file with LF line endings", source))
+			return
+		}
 		if err := c.flags.Set(f.Name, v); err != nil {
 			if _, isBool := f.Value.(interface{ IsBoolFlag() bool }); isBool {
 				err = errors.New("want true or false")
@@ -241,7 +249,7 @@ func (c *config) check() error {
 	for _, n := range slices.Compact(names) {
 		name, host, _ := strings.Cut(string(n), "@")
 		if name == "" || host == "" || strings.ContainsAny(string(n), `/\[]`) || strings.Count(host, ":") == 1 ||
-			strings.Contains(host, "@") {
+			strings.Contains(host, "@") || !utf8.ValidString(string(n)) {
 			source := cmp.Or(c.sources["nodes"], "-nodes")
 			if string(n) == c.node {
 				source = cmp.Or(c.sources["node"], "-node")

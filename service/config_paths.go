@@ -25,7 +25,7 @@ func (c *config) checkLookalikes() error {
 	} {
 		if other := lookalike(f.path); f.used && other != "" {
 			return fmt.Errorf("-%s is %q, but %q exists, whose name differs only in white space or quotes: "+
-				"if it has the data, rename it to %[2]q, and otherwise remove it", f.name, f.path, other)
+				"if it has the data, rename it to %[2]q, and otherwise move it elsewhere", f.name, f.path, other)
 		}
 	}
 	return nil

@@ -34,7 +34,7 @@ func TestSettingsAsTyped(t *testing.T) {
 			t.Errorf("%q: Dial got %+v, %v", list, o, err)
 		}
 	}
-	for _, list := range []string{"a@h|b@h", "[a@h, b@h]", "a@h and b@h"} {
+	for _, list := range []string{"a@h|b@h", "[a@h, b@h]", "a@h and b@h", "a@h,\xff\xfeb@h"} {
 		_, err := readSettings(map[string]string{"BANYAN_NODES": list}, "-node", "a@h")
 		if !strings.Contains(fmt.Sprint(err), "BANYAN_NODES: invalid node name") {
 			t.Errorf("%q: %v", list, err)
@@ -116,10 +116,14 @@ func TestLookalikeIsCheckedBeforeAnythingIsCreated(t *testing.T) {
 	}
 }
 
-func TestVariableAfterByteOrderMarkIsRefused(t *testing.T) {
-	_, err := readSettings(map[string]string{"\ufeffBANYAN_DATA": "/var/lib/shop"})
-	if !strings.Contains(fmt.Sprint(err), "BANYAN_DATA begins with a byte order mark") {
-		t.Error(err)
+func TestMisreadFileOfVariablesIsRefused(t *testing.T) {
+	for cause, env := range map[string]map[string]string{
+		"BANYAN_DATA begins with a byte order mark": {"\ufeffBANYAN_DATA": "/var/lib/shop"},
+		"BANYAN_DATA contains the next line":        {"BANYAN_DATA": "/var/lib/shop\rBANYAN_DRAIN=3s\r"},
+	} {
+		if _, err := readSettings(env); !strings.Contains(fmt.Sprint(err), cause) {
+			t.Errorf("%q: %v", env, err)
+		}
 	}
 }
 

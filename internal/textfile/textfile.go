@@ -55,10 +55,10 @@ func Decode(b []byte) (string, error) {
 }
 
 // PEM is Decode for certificates and keys. Concatenated files have byte order marks in the middle too, and package pem
-// silently skips the block that follows one.
+// silently skips the block that follows one. It also needs lines that end in LF.
 func PEM(b []byte) ([]byte, error) {
 	text, err := Decode(b)
-	return []byte(strings.ReplaceAll(text, "\ufeff", "")), err
+	return []byte(strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(text)), err
 }
 
 // ReadPEM applies PEM to a file.

@@ -81,11 +81,15 @@ func credentialsProvider(ctx context.Context) (aws.CredentialsProvider, error) {
 	return c.Credentials, err
 }
 
-// checkEncoding refuses a shared file with a byte order mark, because the SDK would silently skip its first section.
+// checkEncoding refuses a shared file in which the SDK would silently skip a section.
 func checkEncoding(file string) error {
 	raw, _ := os.ReadFile(file) // it need not exist, and in a container HOME is often another user's
-	if text, err := textfile.Decode(raw); err != nil || text != string(raw) {
+	text, err := textfile.Decode(raw)
+	switch {
+	case err != nil || text != string(raw):
 		return fmt.Errorf("%s: save the file as UTF-8 without a byte order mark", file)
+	case strings.Contains(text, "\r") && !strings.Contains(text, "\n"):
+		return fmt.Errorf("%s: save the file with LF or CRLF line endings", file)
 	}
 	return nil
 }

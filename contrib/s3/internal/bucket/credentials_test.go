@@ -64,6 +64,7 @@ func TestProfileNeverFallsBack(t *testing.T) {
 		"named role":     {variable: "AWS_PROFILE", config: "[profile  b]\n" + role, keys: "[b]\n" + profileKeys, identity: "role"},
 		"no credentials": {variable: "AWS_PROFILE", config: "[profile b]\nregion = x\n", failure: "has no credentials"},
 		"CRLF":           {keys: strings.ReplaceAll("\n[default]\n"+profileKeys, "\n", "\r\n"), identity: "profile"},
+		"CR":             {keys: strings.ReplaceAll("[default]\n"+profileKeys, "\n", "\r"), failure: "line endings"},
 		"BOM":            {keys: "\ufeff[default]\n" + profileKeys, failure: "byte order mark"},
 		"UTF-16":         {config: "\xff\xfe[\x00", failure: "byte order mark"},
 		"console login":  {config: "[default]\nlogin_session = x\n", failure: "login"},
