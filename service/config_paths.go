@@ -57,7 +57,7 @@ func lookalike(path string) string {
 	return ""
 }
 
-// candidates returns path and those alongside it. It includes the common endings, in case the directory cannot be listed.
+// candidates returns path and those alongside it. It adds common endings, in case the directory is unreadable.
 func candidates(path string) []string {
 	list := []string{path, path + "\r", path + " ", path + " \r", path + "\n"}
 	dir, _ := filepath.Split(path)

@@ -41,7 +41,7 @@
 // it crashes. If the bucket keeps versions, expire those too: retention deletes only the current one.
 //
 // An upload holds up to three parts in memory, and has up to 10,000 parts of equal size. So by default, a compressed
-// backup can have 429 GiB. Raise part-size for more, or if the provider allows fewer parts. Lower it to use less memory.
+// backup can have 429 GiB. Raise part-size for more, or if the provider allows fewer parts. Lower it to save memory.
 // The server checks the checksum of each part. An interrupted download resumes where it stopped. A response that has
 // the status 200 but is incomplete, or is an error or the page of a proxy, is retried and then fails the operation.
 package s3

@@ -23,6 +23,7 @@ import (
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/banyan-go/banyan/backup"
+	_ "github.com/banyan-go/banyan/contrib/s3/internal/fit" // checks the version of the root module
 )
 
 const (
