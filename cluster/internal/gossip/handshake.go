@@ -110,7 +110,7 @@ func deriveKeys(secret []byte, cluster string) (k keys, err error) {
 // the keys that the other has used.
 //
 // With statusProveFirst the other's hello comes without a proof. The dialler proves itself with its first keys, and only
-// then gets a proof, or zeros. Nodes of the first release do not know that status.
+// then gets a proof, or zeros.
 const (
 	magic   = "BNYG"
 	version = 1

@@ -8,7 +8,7 @@ import "strings"
 var betweenGoNodes = strings.ReplaceAll(`
 ## Between Go nodes
 
-The tables above show what an Erlang node or an earlier release of Banyan receives. Between current Banyan nodes, typed
+The tables above show what an Erlang node receives. Between Banyan nodes, typed
 messages also have [hints](protocol.md#hints). These are registered calls and casts, their replies, casts that follow a
 placed process to another node, and the messages of typed ~pubsub~ topics. Their values arrive as a local call delivers them:
 
@@ -39,6 +39,8 @@ answers an ~Ask~, an ~omitempty~, ~nil~ or ~undefined~ tag in the reply drops on
 
 ## Structs with marshalers
 
+A struct that embeds a type with ~MarshalTerm~, and has other exported fields, does not inherit that method, which would drop them. Register it, or give it a method of its own.
+
 A struct with unexported fields is sent as the result of its text, binary or JSON marshaler, and so is one in a field with the
 tag ~text~. Between Go nodes a hint adds its fields, so it keeps what the marshaler omits: a time zone, a field with ~json:"-"~,
 the scale of a decimal. The marshaler must still succeed.
@@ -65,7 +67,7 @@ type Key struct {
 
 The unmarshaler alone builds the value if it holds a lock, or if the receiver:
 
-- has other fields in the type, as during a rolling upgrade, or runs an earlier release;
+- has other fields in the type, as during a rolling upgrade;
 - lacks the type of a value in an interface;
 - gets a different result from the marshaler for the copied fields, as with an index into a table of the sender.
 
