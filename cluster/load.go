@@ -117,8 +117,7 @@ func (c *Cluster) loadLoop() {
 const lastReport = math.MaxUint32
 
 // encodeLoad writes a report: the name's length and the name, instance, number, runnable, processors, memory, processes,
-// queued, turns. Add nothing behind turns while nodes run that take any further byte for the last report: to them the
-// sender would have left. decodeLoad passes over what follows, so that a later version may add to it.
+// queued, turns. decodeLoad passes over what follows, so that a later version may add to it.
 func encodeLoad(name banyan.Atom, instance uint64, seq uint32, l Load) []byte {
 	b := appendText(nil, string(name))
 	b = binary.BigEndian.AppendUint64(b, instance)

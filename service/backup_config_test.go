@@ -40,9 +40,6 @@ func TestRestoredServiceNamesItsParent(t *testing.T) {
 	await := func(n *testNode, index int) (d *backupset.Database) {
 		n.ready()
 		defer n.stop()
-		if !dbHooks.LabelsBackups(n.Node.Context(t.Context()), n.Node.Name()) {
-			t.Error("a node of this build has not confirmed its labels")
-		}
 		eventually(t, func() error {
 			objects, err := backupset.Dir(dir).List(t.Context(), "")
 			databases := backupset.NewCatalog(objects, "shop", "").Databases

@@ -91,7 +91,8 @@ func runListCommand() *cobra.Command {
 		Long: `Ls lists runs by status, the parked ones first, and then from newest to oldest. STEP is the current step. ERROR
 is why the run is parked, or else the last error. A run whose status changes meanwhile may be missed or listed twice.
 
-A child run is listed only if it is parked, or with --children. "banyan workflow get" shows the children of a run.`,
+A child run is listed only if it is parked, or with --children. "banyan workflow get" shows the children of a run.
+Output for scripts has all children, unless you pass --workflow, --prefix or --children=false.`,
 		Example: `  banyan workflow ls --status parked -o wide --node a@127.0.0.1
   banyan workflow ls --workflow order --prefix eu- --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -103,6 +104,10 @@ A child run is listed only if it is parked, or with --children. "banyan workflow
 			}
 			if c.Flags().Changed("prefix") && filter.IDPrefix == "" {
 				return usage("--prefix needs the start of an id")
+			}
+			forScript := f.name != "table" && f.name != "wide"
+			if forScript && filter.Workflow == "" && filter.IDPrefix == "" && !c.Flags().Changed("children") {
+				filter.Children = true // a script cannot open a parent to see them
 			}
 			if err := filter.Check(); err != nil {
 				return coded{exitUsage, err}

@@ -176,7 +176,7 @@ func TestDeletedEntityIsAGapAfterDeletedEntries(t *testing.T) {
 	}, r.kind)
 }
 
-// A build without the option expires entries with the code of release 47d429b8.
+// A build without the option expires entries without leaving marks.
 func TestBuildWithoutMarksHidesNoGap(t *testing.T) {
 	r, old := newChatRooms(place.Keep(gapKeep), place.ReportGaps()), newChatRooms(place.Keep(gapKeep))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {

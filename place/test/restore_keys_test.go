@@ -255,7 +255,7 @@ func TestBuiltInKindsAreProtected(t *testing.T) {
 	}, cron, flow, servicetest.FewShards())
 }
 
-// A build without the log deletes the key, as f29c4384 does.
+// A build without the log deletes the key.
 func TestRecreatedKeyDoesNotShowOrphanedLog(t *testing.T) {
 	history := place.Log[string]("history")
 	with := place.Entities("fund", zeroState[fund], place.Transactional(), place.Shards(1), history)

@@ -279,7 +279,7 @@ func (tallyRelay) Cast(_ *tally, self *banyan.Self) error {
 	return err
 }
 
-// Release 47d429b8 has written the sample. In it, 21 posts have each made a call, and the last has then become a dead
+// In the sample, 21 posts have each made a call, and the last has then become a dead
 // letter. The kind "archive" has one receipt for 80 years.
 func TestHintsOfReleasedTrailsAreSwept(t *testing.T) {
 	needs.Time(t)

@@ -94,7 +94,7 @@ func TestRenameStopsTheOldBuildToo(t *testing.T) {
 		c.Move(after, "ann", 0)
 		c.Move(before, bob, 1)
 		c.Pass(time.Second)
-		// Indexing has left the claim of the old name, on which release 00f144bd relies.
+		// Indexing has left the claim of the old name, on which the other build relies.
 		wantError(t, signUp(c.On(1), before, bob, "a@x", ""), place.ErrTaken)
 		must(t, signUp(c.On(0), after, "ann", "a@x", "a write drops that claim"))
 		c.Pass(time.Second)
