@@ -11,11 +11,10 @@
 // # Store only the states
 //
 // A [Store] keeps the states of a kind in one table, while tokens and placement stay in the embedded database.
-// [New] is deprecated: use Backend for a new service.
+// [New] says when to choose it.
 //
 // There is a row for each process. The column data is read back, and the column state is JSON for queries. It costs
-// one statement when a process starts, and one for each message that changes the state. [New] adds the column seq to a
-// table of an earlier release, whose builds can still use it.
+// one statement when a process starts, and one for each message that changes the state.
 //
 // # Concurrency
 //

@@ -23,6 +23,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -109,10 +111,24 @@ func TestExecStoresWhatPgxStores(t *testing.T) {
 		t.Errorf("pgx has taken only %d pairs", compared)
 	}
 
-	check(t, s.exec("a", "INSERT INTO notes (note) VALUES ($1)", 12)) // as earlier releases did
+	check(t, s.exec("a", "INSERT INTO notes (note) VALUES ($1)", 12)) // which pgx refuses
 	s.awaitNotes("12")
 	if err := s.exec("a", "INSERT INTO t3 (v) VALUES ($1)", Till{}); err == nil || !strings.Contains(err.Error(), "argument $1") {
 		t.Errorf("a struct for a number: got %v", err)
+	}
+}
+
+// The server cannot describe a statement whose table an earlier statement of the same turn creates.
+func TestUndescribedTimeKeepsItsDate(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	evening := time.Date(2026, 1, 1, 23, 30, 0, 0, time.FixedZone("", -5*3600))
+	insert, err := untypedStatement("INSERT INTO days VALUES ($1)", []any{evening})
+	check(t, err)
+	create := external.Statement{SQL: "SELECT current_date AS day INTO days LIMIT 0"}
+	check(t, newRowWriter(t, s.URL).write("first", create, insert))
+	if got := query(t, s.Postgres, "SELECT day FROM days"); got != "2026-01-01" {
+		t.Errorf("%v is stored as the date %s", evening, got)
 	}
 }
 

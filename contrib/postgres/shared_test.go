@@ -116,27 +116,50 @@ func TestStoreInSchemas(t *testing.T) {
 	}
 }
 
-// A role that cannot migrate calls the commit function of schema 1, as older builds do.
-func TestBothSchemaVersionsTakeTheSameLocks(t *testing.T) {
+// Running commits hold the locks of the function that the tables have, so each later function must take the same.
+func TestLockIDsAreKept(t *testing.T) {
 	t.Parallel()
-	for _, sample := range []string{"testdata/schema-1.sql", "testdata/schema-2.sql"} {
-		s := pgtest.New(t)
-		loadSample(t, s, sample)
-		query(t, s.Postgres, `DELETE FROM banyan_bank_schema WHERE version > 1; CREATE TABLE locks (id text);
-			CREATE ROLE app LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
-			GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO app;
-			GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO app`)
-		query(t, s.Postgres, recordLocks+fmt.Sprintf(`; CREATE TRIGGER locks AFTER INSERT OR UPDATE ON banyan_bank_rows
-			FOR EACH ROW WHEN (NEW.key = decode('%x', 'hex')) EXECUTE FUNCTION record_locks()`, privateKey.Bytes))
-		old := conformance.Start(t, at(s.URL+"&user=app"), 1)
-		check(t, newRowWriter(t, s.URL+"&user=app").write("1"))
-		check(t, newRowWriter(t, s.URL).write("2"))
-		if got := query(t, s.Postgres, "SELECT count(*), count(DISTINCT id) FROM locks"); got != "4|2" {
-			t.Errorf("%s: locks and distinct locks: %s", sample, got)
-		}
-		old.Verify()
-		old.StopAll()
+	for _, test := range []struct{ name, sample, want string }{
+		{"new tables", "", "commit_2|t"},
+		{"schema 1", "testdata/schema-1.sql", "commit_1|f\ncommit_2|f"},
+		{"schema 2", "testdata/schema-2.sql", "commit_1|t\ncommit_2|t"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			s := pgtest.New(t)
+			if test.sample != "" {
+				loadSample(t, s, test.sample)
+			}
+			expect := func(schema, want string) {
+				t.Helper()
+				check(t, newRowWriter(t, s.URL+"&banyan_schema="+schema).write(schema))
+				got := query(t, s.Postgres, `SELECT right(proname, 8), strpos(prosrc, '::regclass::bigint << 31') > 0
+					FROM pg_proc WHERE proname LIKE 'banyan_bank_commit%' ORDER BY 1`)
+				if got != want {
+					t.Errorf("in %s, the functions and whether their locks have the table's OID: got %q, want %q", schema, got, want)
+				}
+			}
+			expect("public", test.want)
+
+			// After a rename the function is created again, and only its predecessor shows which locks to take.
+			query(t, s.Postgres, "DROP FUNCTION IF EXISTS banyan_bank_commit_1; ALTER SCHEMA public RENAME TO renamed")
+			expect("renamed", test.want[strings.Index(test.want, "commit_2"):])
+		})
 	}
+}
+
+func TestMigrationNeedsTheOwner(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	loadSample(t, s, "testdata/schema-1.sql")
+	query(t, s.Postgres, `CREATE ROLE app LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+		GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO app;
+		GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO app`)
+	if _, err := prepareEngine(t, s.URL+"&user=app"); !strings.Contains(fmt.Sprint(err), "with the role that owns them") {
+		t.Errorf("a role that may not migrate: %v", err)
+	}
+	_, err := prepareEngine(t, s.URL)
+	check(t, err)
+	conformance.Start(t, at(s.URL+"&user=app"), 1).Verify()
 }
 
 func TestServerLogHasNoValues(t *testing.T) {

@@ -75,7 +75,7 @@ func typedStatement(server *engine.Engine, sql string, args []any) (external.Sta
 	defer typeMaps.Put(types)
 	for i, arg := range args {
 		p, err := encodeAs(types, oids[i], arg)
-		if err != nil && slices.Contains(textTypes, oids[i]) { // released programs may pass a number for a text
+		if err != nil && slices.Contains(textTypes, oids[i]) { // unlike pgx, take a number for a text
 			p, err = encodeAsText(types, arg)
 		}
 		if err != nil {
@@ -127,7 +127,8 @@ func encodeAsText(types *pgtype.Map, arg any) (external.Param, error) {
 	return external.Param{Value: text}, err
 }
 
-// asText gives values the text that earlier releases have sent.
+// asText prepares a value for a parameter of unknown type. A time keeps its offset, so that a date or a timestamp
+// column gets the same wall-clock time as with pgx.
 func asText(arg any) any {
 	const layout = "2006-01-02 15:04:05.999999Z07:00:00"
 	switch v := arg.(type) {

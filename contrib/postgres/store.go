@@ -39,8 +39,9 @@ var tableName = regexp.MustCompile(`^([^.\x00]+\.)?[a-z_][a-z0-9_]{0,62}$`)
 // The table may be given as "schema.table". Otherwise it is in the first schema of the search_path. If only a later
 // schema has such a table, New fails, because that one may belong to another deployment.
 //
-// Deprecated: Use [Backend], which also supports posts, jobs, receipts, maps and indexes. It does not read the table of
-// a Store, so a kind that has states there must keep using New.
+// Choose New to keep the states of some kinds in tables of your own, while the service uses the embedded database. Such
+// a kind has no posts, jobs, receipts, maps or indexes. Choose [Backend] for those, or for nodes without disks. Backend
+// does not read the table of a Store, so a kind that has states there must keep using New.
 func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) {
 	if !tableName.MatchString(table) {
 		return nil, fmt.Errorf("postgres: %q: a table's name has a to z, 0 to 9 and _, and no digit in front", table)
@@ -82,7 +83,7 @@ func qualify(ctx context.Context, pool *pgxpool.Pool, table string) (string, err
 	return pgx.Identifier{schema, table}.Sanitize(), nil
 }
 
-// createTable also adds the column seq to a table of an earlier release, whose builds can go on using it.
+// createTable creates the table, or adds the column seq to a table that lacks it.
 func createTable(ctx context.Context, pool *pgxpool.Pool, table string) (err error) {
 	for range 5 { // another node may do the same
 		_, err = pool.Exec(ctx, `SELECT seq FROM `+table+` LIMIT 0`)

@@ -125,14 +125,20 @@ func TestLateSaveChangesNothing(t *testing.T) {
 	}
 }
 
-func TestReleasedTable(t *testing.T) {
+func TestStoreOpensTableWithoutSeq(t *testing.T) {
 	t.Parallel()
 	s := pgtest.New(t)
 	query(t, s.Postgres, `CREATE TABLE carts (name text PRIMARY KEY, token bigint NOT NULL, saved boolean NOT NULL DEFAULT false,
 		version integer NOT NULL DEFAULT 0, data bytea, state jsonb, reminders jsonb, changed timestamptz NOT NULL DEFAULT now());
-		INSERT INTO carts (name, token, saved, version, data) VALUES ('ann', 7, true, 2, 'tea')`)
+		INSERT INTO carts (name, token, saved, version, data, reminders)
+			VALUES ('ann', 7, true, 2, 'tea', '[{"Name": "pay", "At": 7, "Message": "pay", "Data": "gw=="}]')`)
 	store := openStore(t, s.URL)
-	if got, err := store.Load(t.Context(), "ann", 7); err != nil || got.Version != 2 || string(got.Data) != "tea" {
+	if _, err := store.Load(t.Context(), "ann", 6); !errors.Is(err, place.ErrStale) {
+		t.Errorf("a load below the stored token: %v", err)
+	}
+	want := &place.State{Version: 2, Data: []byte("tea"),
+		Reminders: []place.Reminder{{Name: "pay", At: 7, Message: "pay", Data: []byte{131}}}}
+	if got, err := store.Load(t.Context(), "ann", 7); err != nil || !reflect.DeepEqual(got, want) {
 		t.Fatal(got, err)
 	}
 	// JSON that Go accepts and PostgreSQL does not.

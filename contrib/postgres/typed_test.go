@@ -71,7 +71,7 @@ func TestTypedViews(t *testing.T) {
 		dumpSample(t, s, sample)
 	}
 
-	query(t, s.Postgres, "UPDATE d_rows SET version = nextval('d_versions') WHERE kind = 'document'") // as an older build does
+	query(t, s.Postgres, "UPDATE d_rows SET version = nextval('d_versions') WHERE kind = 'document'") // and not the copy
 	expect(last, plain)
 	write(revise{R: []byte(`"\u0000"`)}) // jsonb cannot hold it, and the earlier copy must go
 	expect("SELECT count(typed) FROM d_rows WHERE kind = 'document'", "0")
@@ -84,7 +84,7 @@ func TestTypedViews(t *testing.T) {
 	write(first)
 	expect(last, typed)
 
-	// The typed copies that an earlier build stored remain visible.
+	// The typed copies in a stored sample remain visible.
 	s = pgtest.New(t)
 	loadSample(t, s, sample)
 	write(revise{[]byte("3"), []byte("4")})

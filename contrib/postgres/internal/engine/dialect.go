@@ -66,8 +66,8 @@ var postgreSQL = dialect{
 	afterStatements:  []statement{{sql: "SET CONSTRAINTS ALL IMMEDIATE"}, {sql: avoidScans, name: "banyan_scans", silent: true}},
 	functions:        true,
 	migrations: []migration{{1, append(firstSchema(" WITH (fillfactor = 70)"),
-		`CREATE INDEX @@rows_entity ON @rows (kind, name) WHERE kind IS NOT NULL`, firstCommitFunction)},
-		{1, []string{commitFunction}}},
+		`CREATE INDEX @@rows_entity ON @rows (kind, name) WHERE kind IS NOT NULL`)},
+		{2, []string{commitFunction}}},
 	views:  map[string]string{"@logs": logsView},
 	commit: callCommitFunction,
 }
@@ -92,7 +92,7 @@ var cockroachDB = dialect{
 	// A historical read is never asked to restart. The pause is for the default --max-offset, so that it sees every
 	// commit that was acknowledged before.
 	beginBackup: "SELECT pg_sleep(0.6); BEGIN AS OF SYSTEM TIME '-1us'",
-	migrations:  []migration{{1, firstSchema("")}, {1, nil}},
+	migrations:  []migration{{1, firstSchema("")}, {2, nil}},
 	stepwise:    true,
 	commit:      guardedStatements,
 }

@@ -101,8 +101,8 @@ BEGIN
 	RETURN new_version;
 END $banyan$`
 
-// lockSpace keeps apart the locks of services that have the same prefix in different schemas. Both commit functions
-// must take the same locks, so it is left out if an older build has created the first.
+// lockSpace keeps apart the locks of services that have the same prefix in different schemas. Some existing tables have
+// a commit function without it. They keep their lock ids, because running commits hold those: see definition.
 const lockSpace = ` # ('@sessions'::regclass::bigint << 31)`
 
 const callCommit = "SELECT @commit_2($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23,$24,$25)"
@@ -178,13 +178,17 @@ func (e *Engine) functionContains(ctx context.Context, function, part string) (b
 	return n > 0, err
 }
 
+// plainLocks counts the commit functions whose lock ids lack lockSpace. Tables of schema 1 have only @commit_1.
+const plainLocks = `SELECT count(*) FROM pg_catalog.pg_proc
+	WHERE oid IN (to_regproc($1), to_regproc($2)) AND strpos(prosrc, '::regclass') = 0`
+
 // definition returns a statement of a migration, without lockSpace if this installation does not use it.
 func (e *Engine) definition(ctx context.Context, sql string) (statement, error) {
 	if !strings.Contains(sql, lockSpace) {
 		return e.sql(sql), nil
 	}
-	used, err := e.functionContains(ctx, "@commit_1", "::regclass")
-	if !used {
+	n, err := single(e.query(ctx, e.pool, e.sql(plainLocks, text(e.named("@commit_1")), text(e.named("@commit_2")))))
+	if n > 0 {
 		sql = strings.ReplaceAll(sql, lockSpace, "")
 	}
 	return e.sql(sql), err

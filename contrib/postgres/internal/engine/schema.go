@@ -66,14 +66,13 @@ func (e *Engine) prepareSchema(ctx context.Context) (uint64, error) {
 			return id, e.addViews(ctx)
 		}
 		if err := e.migrate(ctx, applied+1); err != nil {
-			if applied == 1 && code(err) == insufficientPrivilege {
-				if stay, err := e.stayOnFirstSchema(ctx); stay || err != nil {
-					return id, err
-				}
-			}
 			if applied == 0 && code(err) == insufficientPrivilege {
 				return 0, fmt.Errorf("create the tables %s_*: %w: as the owner of the schema, run GRANT USAGE, CREATE ON SCHEMA %s TO %s",
 					e.prefix, err, pgx.Identifier{e.schema}.Sanitize(), pgx.Identifier{role}.Sanitize())
+			}
+			if code(err) == insufficientPrivilege {
+				return 0, fmt.Errorf("migrate the tables %s_* to version %d: %w: start one node with the role that owns them",
+					e.prefix, applied+1, err)
 			}
 			return 0, fmt.Errorf("migrate the tables %s_* to version %d: %w", e.prefix, applied+1, err)
 		}
@@ -167,14 +166,4 @@ func (e *Engine) applySteps(ctx context.Context, steps []statement) error {
 		}
 	}
 	return nil
-}
-
-// stayOnFirstSchema reports whether a role that may not migrate can continue with schema 1, and arranges for that.
-func (e *Engine) stayOnFirstSchema(ctx context.Context) (bool, error) {
-	if !e.dialect.functions {
-		return true, nil
-	}
-	e.commitCall = statement{sql: e.named(callFirstCommitFunction()), name: "banyan_commit_1"}
-	n, err := single(e.query(ctx, e.pool, e.sql("SELECT count(*) WHERE to_regclass('@@rows') = to_regclass('@rows')")))
-	return n == 1, err
 }

@@ -13,7 +13,7 @@ import (
 
 // The views @entities_v2, @elements_v2 and @logs_v2 show bytes by their type. Where that differs from the columns
 // element and state, the column typed has an object with their replacements. It also has the row's version, because
-// older builds update a row without clearing it.
+// a commit function that was created before the column updates a row without clearing it.
 //
 // No node needs the column, so it is not a migration: adding it takes an exclusive lock, and would stop the logical
 // subscribers of the table.
