@@ -18,13 +18,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, guarantees, race, checks]
+        part: [tests, guarantees, race, checks, upgrade]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # internal/lint follows renamed files
+          fetch-depth: 0 # the rolling update builds the previous release, and internal/lint follows renamed files
           persist-credentials: false
       - uses: ./.github/actions/script
         with:

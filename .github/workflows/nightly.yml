@@ -17,13 +17,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, platforms, arm64, otp, postgres, kubernetes, bugs, simulator, soaks]
+        part: [tests, rabbitmq, pressure, contrib, race, builds, platforms, arm64, otp, postgres, kubernetes, bugs, simulator, soaks]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # the upgrade tests build released commits
+          fetch-depth: 0 # internal/lint follows renamed files
           persist-credentials: false
       - if: matrix.part == 'contrib' || matrix.part == 'otp' || matrix.part == 'postgres' || matrix.part == 'kubernetes'
         uses: mamba-org/setup-micromamba@v2

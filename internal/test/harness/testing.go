@@ -4,7 +4,6 @@ package harness
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"testing"
 )
@@ -67,15 +66,4 @@ func Build(t testing.TB, dir string, args ...string) string {
 	program := filepath.Join(t.TempDir(), "program.exe") // Windows needs the extension
 	Run(t, Cmd("go", append([]string{"build", "-C", dir, "-o", program}, args...)...).WithEnv("GOWORK=off"))
 	return program
-}
-
-// BuildIn is like Build, but uses the library in another source tree, such as one from needs.Commit.
-func BuildIn(t testing.TB, tree, dir string, args ...string) string {
-	t.Helper()
-	there, err := os.MkdirTemp(tree, "program")
-	Check(t, err)
-	defer os.RemoveAll(there)
-	Check(t, os.CopyFS(there, os.DirFS(dir)))
-	flags := []string{"-trimpath", "-buildvcs=false"} // with -trimpath the build cache serves any directory
-	return Build(t, there, append(flags, args...)...)
 }

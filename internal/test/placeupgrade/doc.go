@@ -1,16 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package placeupgrade tests rolling updates and rollbacks of a service, with real processes under load.
+// Package placeupgrade tests a rolling update from the previous release and the way back, with real processes under
+// load, on the embedded database and on PostgreSQL. Package soak runs the same workload, [Ledger], under its faults.
 //
-// TestRollingUpdate starts from commit 6fe7244, and includes the upgrade of the database. TestUpdateAndRollback starts
-// from each later release, and uses the features that the release has. Package soak runs their workload, [Ledger],
-// under its faults.
+//	go test ./internal/test/placeupgrade -v -run UpdateAndRollback -timeout 30m
 //
-// A test builds testdata/node twice: with this tree, and with the sources that "git archive COMMIT" gives. It is
-// skipped if that commit is missing, as in a shallow clone, unless BANYAN_REQUIRE has "git" or "all".
+// The test builds testdata/node and the banyan command twice: with this tree, and with the sources of previousRelease
+// from the git history. See needs.Commit for a clone without that commit.
 //
-//	BANYAN_TESTS=all go test ./internal/test/placeupgrade -v -timeout 30m
+// # Change an API
 //
-// To add a release, put its new features into testdata/node/COMMIT.go, their operations and checks into a file
-// COMMIT.go, and both into the list of releases.
+// testdata/node must compile with both libraries. Declare what differs under one name in its files build_current.go and
+// build_previous.go. The latter is what a user has today, and the former what the changelog's upgrade step makes of it.
+//
+// # Add a feature or a format
+//
+// Use it in a file of testdata/node, and list its operations and checks in senders and checks. The audit after the
+// rollback then shows that the current build writes nothing that the previous one cannot read, and the audits after
+// "banyan db upgrade" that the new format loses nothing.
 package placeupgrade

@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
@@ -26,49 +25,57 @@ const (
 	clientsPerNode = 4
 )
 
-// features are the operations and checks for what a release has added.
-type features struct {
-	files   []string                            // of testdata/node
-	senders []func(*Ledger, *harness.Node) bool // clients choose among them at random
-	probes  []func(*Ledger)                     // they run under load, after each restart
-	checks  []check                             // they run once the clients have stopped
-}
+// horizon is how far ahead reminders and other delayed work are set, at most. It is long enough for work to be set by
+// one incarnation or build, and due on another.
+const horizon = 20 * time.Second
 
-func (f features) with(more features) features {
-	return features{
-		files:   slices.Concat(f.files, more.files),
-		senders: slices.Concat(f.senders, more.senders),
-		probes:  slices.Concat(f.probes, more.probes),
-		checks:  slices.Concat(f.checks, more.checks),
+var (
+	// Clients choose among the senders at random. Each reports whether it got an answer.
+	senders = []func(*Ledger, *harness.Node) bool{
+		(*Ledger).sendToAccount,
+		(*Ledger).sendTransfer,
+		(*Ledger).sendUnkeyed,
+		(*Ledger).sendEnrollOrClaim,
+		(*Ledger).sendOpenOrConnect,
+		(*Ledger).sendStockOrShip,
+		(*Ledger).repeatRandom,
 	}
-}
+	// The probes run under load, after each restart.
+	probes = []func(*Ledger){(*Ledger).probeWatch, (*Ledger).probePubsub, probeSchedule("clock"), probeSchedule("sweeps")}
+	// The checks run once the clients have stopped.
+	checks = []check{
+		(*Ledger).checkEffects,
+		(*Ledger).checkPostOrder,
+		(*Ledger).checkIndex,
+		(*Ledger).checkPublished,
+		(*Ledger).checkJournals,
+		(*Ledger).checkSeats,
+		(*Ledger).checkNoWorkLeft,
+		(*Ledger).connectBells,
+	}
+)
 
-// releases lists the releases after 6fe7244, oldest first.
-var releases = []struct {
-	commit string
-	added  features
-}{
-	{"f29c4384", addedByF29c4384},
-	{"00f144bd", addedBy00f144bd},
-	{"cf9841e8", features{}},
-	{"47d429b8", addedBy47d429b8},
-}
-
-var basic = features{files: []string{"main.go"}, senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendBasic}}
-
-// Ledger is the soak.Workload that uses the features of all releases. Each operation has an ID of its own, and each
+// Ledger is the soak.Workload that uses most features of a service. Each operation has an ID of its own, and each
 // effect of an acknowledged operation must be stored exactly once.
 type Ledger struct {
-	features
 	c     *cluster
 	front []*harness.Node // the nodes that get operations
-	// horizon is how far ahead reminders and other delayed work are set, at most.
-	horizon atomic.Int64
 
 	mu    sync.Mutex
 	sent  []*operation
 	keyed []*operation // those of sent that have an idempotency key
 	acks  map[*harness.Node]int
+	tally tally
+}
+
+// tally counts the requests of operations, repeats included, and what the last audit has found.
+type tally struct {
+	answered    int
+	unreachable int // got no response, as from a node that is down
+	injected    int // failed, and asked the handler to fail
+	failed      int // all others
+
+	storedOperations, storedEffects int
 }
 
 // operation is the request POST /VERB/KEY/ID?QUERY. It is sent once, unless it is keyed.
@@ -76,6 +83,7 @@ type operation struct {
 	verb, key, id string
 	query         url.Values
 	effects       []entry // what it adds to ledgers
+	faulty        bool    // its handler fails for some time
 
 	// Guarded by Ledger.mu:
 	outcome outcome
@@ -97,12 +105,8 @@ func (o outcome) String() string { return []string{"unknown", "acknowledged", "r
 
 func (l *Ledger) Setup(ctx context.Context, c *harness.Cluster) (soak.Setup, error) {
 	ctx, abort := context.WithCancelCause(ctx)
-	*l = Ledger{features: basic, front: slices.Clone(c.Nodes), acks: map[*harness.Node]int{}}
+	*l = Ledger{front: slices.Clone(c.Nodes), acks: map[*harness.Node]int{}}
 	l.c = &cluster{Cluster: c, ctx: ctx, abort: abort, created: time.Now(), events: map[string][]int{}}
-	l.horizon.Store(int64(20 * time.Second)) // so that work is set by one incarnation or build, and due on another
-	for _, r := range releases {
-		l.features = l.with(r.added)
-	}
 	const program = "github.com/banyan-go/banyan/internal/test/placeupgrade/testdata/node"
 	return soak.Setup{
 		Build:    []string{program},
@@ -122,10 +126,10 @@ func (l *Ledger) Operate(_ context.Context, c *soak.Client) error {
 	return nil // the audit judges the outcome
 }
 
-func (l *Ledger) sendRandom(n *harness.Node) bool { return l.senders[rand.N(len(l.senders))](l, n) }
+func (l *Ledger) sendRandom(n *harness.Node) bool { return senders[rand.N(len(senders))](l, n) }
 
 func (l *Ledger) probe(context.Context, *soak.Client) error {
-	for _, p := range l.probes {
+	for _, p := range probes {
 		p(l)
 	}
 	return context.Cause(l.c.ctx)
@@ -140,7 +144,7 @@ func (l *Ledger) Audit(ctx context.Context, c *soak.Client) error {
 	})
 	l.awaitReminders()
 	l.c.await(func() error { return l.verify(c) }) // posts, jobs and workflows finish in the background
-	l.logOutcomes()
+	log.Print(l.summary())
 	return errors.Join(context.Cause(l.c.ctx), l.c.problems.Err())
 }
 
@@ -165,14 +169,14 @@ func (op *operation) path() string {
 }
 
 // delay returns a random duration within the horizon.
-func (l *Ledger) delay() time.Duration { return rand.N(time.Duration(l.horizon.Load())) }
+func delay() time.Duration { return rand.N(horizon) }
 
 // send sends an operation without an idempotency key, and reports whether it was acknowledged.
 func (l *Ledger) send(n *harness.Node, verb, key string, after time.Duration) bool {
 	op := l.newOperation(verb, key, after)
 	var done bool
 	err := post(n, op.path(), &done)
-	l.checkStatus(err)
+	l.recordResponse(op, err)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -191,7 +195,7 @@ func (l *Ledger) send(n *harness.Node, verb, key string, after time.Duration) bo
 func (l *Ledger) sendKeyed(n *harness.Node, op *operation) error {
 	var reply int
 	err := post(n, op.path(), &reply)
-	l.checkStatus(err)
+	l.recordResponse(op, err)
 	if err != nil {
 		return err
 	}
@@ -213,10 +217,23 @@ func (l *Ledger) sendKeyed(n *harness.Node, op *operation) error {
 	return nil
 }
 
-// checkStatus records a problem if a node has responded with an error that is not temporary.
-func (l *Ledger) checkStatus(err error) {
-	if r, failed := errors.AsType[soak.Response](err); failed && !r.Temporary() {
+// recordResponse counts a request, and records a problem if a node has responded with an error that is not temporary.
+func (l *Ledger) recordResponse(op *operation, err error) {
+	r, failed := errors.AsType[soak.Response](err)
+	if failed && !r.Temporary() {
 		l.c.problems.Add(fmt.Errorf("no handler returns an error, but: %v", err))
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case err == nil:
+		l.tally.answered++
+	case r.Status == 0:
+		l.tally.unreachable++
+	case op.faulty:
+		l.tally.injected++
+	default:
+		l.tally.failed++
 	}
 }
 
@@ -236,8 +253,8 @@ func (l *Ledger) repeatRandom(n *harness.Node) bool {
 	return len(earlier) > 0 && l.sendKeyed(n, earlier[rand.N(len(earlier))]) == nil
 }
 
-// sendBasic sends a random operation that 6fe7244 supports.
-func (l *Ledger) sendBasic(n *harness.Node) bool {
+// sendToAccount sends a call, a cast or a reminder to a process that is only Saved.
+func (l *Ledger) sendToAccount(n *harness.Node) bool {
 	hot := fmt.Sprint("hot", rand.N(40))      // always awake
 	sleepy := fmt.Sprint("idle", rand.N(600)) // mostly asleep
 	other := []string{"treasury", "branch0", "branch1"}[rand.N(3)]
@@ -249,9 +266,9 @@ func (l *Ledger) sendBasic(n *harness.Node) bool {
 	case 2, 3:
 		return l.send(n, "cast", hot, 0)
 	case 4:
-		return l.send(n, "remind", hot, l.delay())
+		return l.send(n, "remind", hot, delay())
 	case 5:
-		return l.send(n, "remind", sleepy, l.delay())
+		return l.send(n, "remind", sleepy, delay())
 	case 6, 7:
 		return l.send(n, "write", sleepy, 0)
 	default:
@@ -319,8 +336,8 @@ func (l *Ledger) verify(c *soak.Client) error {
 	if err != nil {
 		return err
 	}
-	problems := l.checkEffects(stored)
-	for _, check := range l.checks {
+	var problems []string
+	for _, check := range checks {
 		problems = append(problems, check(l, stored)...)
 	}
 	if len(problems) > 0 {
@@ -337,8 +354,12 @@ func (l *Ledger) checkEffects(stored ledgers) (problems []string) {
 			counts[entry{key, id}]++
 		}
 	}
+	l.tally.storedOperations = 0
+	l.tally.storedEffects = 0
 	for _, op := range l.sent {
+		l.tally.storedOperations += counts[op.effects[0]]
 		for _, e := range op.effects {
+			l.tally.storedEffects += counts[e]
 			if n := counts[e]; n > 1 || n == 0 && op.outcome == acknowledged || n == 1 && op.outcome == refused {
 				problems = append(problems, fmt.Sprintf("%s (%s): %s has %s %d times", op.path(), op.outcome, e.key, e.id, n))
 			}
@@ -351,12 +372,15 @@ func (l *Ledger) checkEffects(stored ledgers) (problems []string) {
 	return problems
 }
 
-func (l *Ledger) logOutcomes() {
-	counts := map[string][3]int{}
+// summary describes the requests, the outcomes of their operations, and what the last audit has found.
+func (l *Ledger) summary() string {
+	outcomes := map[outcome]int{}
 	for _, op := range l.sent {
-		count := counts[op.verb]
-		count[op.outcome]++
-		counts[op.verb] = count
+		outcomes[op.outcome]++
 	}
-	log.Printf("operations [unknown acknowledged refused]: %v", counts)
+	t := l.tally
+	return fmt.Sprintf("requests: %d answered, %d failed, %d failed on purpose, %d without a response; "+
+		"writes: %d acknowledged, %d refused, %d unknown; stored: %d writes with %d effects",
+		t.answered, t.failed, t.injected, t.unreachable,
+		outcomes[acknowledged], outcomes[refused], outcomes[unknown], t.storedOperations, t.storedEffects)
 }

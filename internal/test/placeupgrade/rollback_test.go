@@ -1,97 +1,99 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
+//go:build linux
 
 package placeupgrade
 
 import (
-	"slices"
 	"testing"
-	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
 
-// TestUpdateAndRollback updates a cluster from each release to this tree, one node at a time, and rolls it back in the
-// same way. Clients use the release's features through all nodes meanwhile. Each effect of an acknowledged operation
-// must be stored exactly once.
-//
-// The test keeps the conditions of docs/upgrading.md for a rollback: it does not upgrade the database, uses no feature
-// that the release lacks, and has too few jobs for a backlog on disk.
+// previousRelease is the commit from which a rolling update must work. Git can fetch a commit only by its full name.
+const previousRelease = "116a1a9d7512eb74b9f28ea03c0a32d906e93218"
+
+// TestUpdateAndRollback updates a cluster from the previous release to this tree, one node at a time, rolls it back,
+// updates it again and upgrades its database. Clients write through all nodes meanwhile. Each effect of an acknowledged
+// operation must be stored exactly once.
 func TestUpdateAndRollback(t *testing.T) {
-	needs.Nightly(t)
-	all := basic
-	for _, r := range releases {
-		all = all.with(r.added)
-		t.Run(r.commit, func(t *testing.T) { updateAndRollBack(t, r.commit, all) })
-	}
+	needs.Time(t)
+	root, err := harness.ModuleRoot()
+	harness.Check(t, err)
+	previous := compile(t, "previous", needs.Commit(t, previousRelease))
+	current := compile(t, "current", root)
+
+	t.Run("embedded", func(t *testing.T) { newScript(t).updateAndRollBack(previous, current) })
+	t.Run("postgres", func(t *testing.T) {
+		needs.Program(t, "postgresql", sqlserver.Program("initdb"))
+		server, err := sqlserver.ForTest(t).Postgres("fsync=off") // only nodes are killed
+		harness.Check(t, err)
+		newScript(t, "BANYAN_POSTGRES="+sqlserver.URL("postgres", server.Port)).updateAndRollBack(previous, current)
+	})
 }
 
-func updateAndRollBack(t *testing.T, commit string, f features) {
-	old, current := build(t, commit, f.files...)
-	c := newScript(t, f)
-	postponedPostsHoldDrain := commit == "47d429b8"
-	for _, n := range c.Nodes {
-		c.mayNotDrain[n] = postponedPostsHoldDrain
-	}
-	probe := func() {
-		t.Helper()
-		c.awaitAllListed("/holders") // until then, a restarted node would only forward calls
-		c.awaitProgress(c.Nodes...)
-		harness.Check(t, c.ledger.probe(c.ctx, c.client))
-	}
-	// The second node is killed, so that nodes of both builds take over its unfinished work.
-	roll := func(age, program string) {
-		t.Helper()
-		for i, n := range c.Nodes {
-			if i == 1 {
-				c.step("kill %s", n.Name)
-				n.Kill()
-				c.awaitProgress(c.others(n)...)
-			} else {
-				c.step("stop %s", n.Name)
-				c.stop(n)
-			}
-			c.step("start %s with the %s build", n.Name, age)
-			c.start(program)
-			c.mayNotDrain[n] = program == old && postponedPostsHoldDrain
-			probe()
-		}
-	}
+func (c *script) updateAndRollBack(previous, current build) {
+	c.step("start with the previous build")
+	c.start(previous)
+	load := c.startLoad()
+	c.probe()
+	c.checkCommand(current)
+	c.roll(previous, current)
+	c.checkCommand(previous)
+	c.roll(current, previous)
 
-	c.step("start with the old build")
-	c.start(old)
-	load := c.startLoad(100 * time.Millisecond)
-	probe()
-	roll("new", current)
-	roll("old", old)
+	// Only an audit reads everything, so only it shows that the previous build can read all that the current one wrote.
 	load.Stop()
-	harness.Check(t, c.ledger.Audit(c.ctx, c.client))
+	c.audit()
+
+	load = c.startLoad()
+	c.roll(previous, current)
+	c.step("upgrade the database")
+	harness.Run(c.t, c.banyan(current, "db upgrade"))
+	c.probe()
+	load.Stop()
+	c.audit()
 
 	// Work that is finished but still stored would now run again.
-	c.step("restart all nodes with the new build")
-	c.stop(c.Nodes...)
+	c.step("kill and restart all nodes")
+	c.KillAll()
 	c.start(current)
-	harness.Check(t, c.ledger.Audit(c.ctx, c.client))
+	c.audit()
+	c.t.Log(c.ledger.summary())
 }
 
-func TestLedgerAudit(t *testing.T) {
-	for outcome, allowed := range map[outcome][]int{unknown: {0, 1}, acknowledged: {1}, refused: {0}} {
-		l := new(Ledger)
-		op := l.newOperation("write", "key", 0)
-		op.outcome = outcome
-		for n := range 3 {
-			stored := ledgers{"key": slices.Repeat([]string{op.id}, n)}
-			if problems := l.checkEffects(stored); (problems == nil) != slices.Contains(allowed, n) {
-				t.Errorf("%v and stored %d times: got the problems %q", outcome, n, problems)
-			}
+// roll replaces one node at a time. The second is killed, so that nodes of both builds take over its unfinished work.
+func (c *script) roll(from, to build) {
+	c.t.Helper()
+	unfinished := c.beginHandover(from)
+	for i, n := range c.Nodes {
+		if i == 1 {
+			c.step("kill %s", n.Name)
+			n.Kill()
+			c.awaitProgress(c.others(n)...)
+		} else {
+			c.step("stop %s", n.Name)
+			c.stop(n)
 		}
+		c.step("start %s with the %s build", n.Name, to.name)
+		c.start(to)
+		c.probe()
 	}
-	wrong := ledgers{"wallet-0": {"t1", "t2"}, "wallet-1": {"t2.post", "t1.post"}, "journal-member-0": {"e3"}}
-	for i, check := range []check{(*Ledger).checkEffects, (*Ledger).checkPostOrder, (*Ledger).checkJournals} {
-		if check(new(Ledger), wrong) == nil {
-			t.Errorf("check %d accepts wrong ledgers", i)
-		}
-	}
+	c.finishHandover(unfinished)
+}
+
+// probe waits until all nodes do their share of the work, and runs the probes of the workload.
+func (c *script) probe() {
+	c.t.Helper()
+	c.awaitAllListed("/holders") // until then, a restarted node would only forward calls
+	c.awaitProgress(c.Nodes...)
+	harness.Check(c.t, c.ledger.probe(c.ctx, c.client))
+}
+
+func (c *script) audit() {
+	c.t.Helper()
+	c.step("audit")
+	harness.Check(c.t, c.ledger.Audit(c.ctx, c.client))
 }

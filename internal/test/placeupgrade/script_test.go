@@ -1,61 +1,81 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
+//go:build linux
 
 package placeupgrade
 
 import (
-	"errors"
+	"encoding/json"
 	"fmt"
 	"maps"
-	"os/exec"
+	"os"
+	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
-	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/soak"
 )
 
-// script operates three nodes, whose clients use the features of one release.
+// script operates three nodes.
 type script struct {
 	*cluster
 	t      *testing.T
 	ledger *Ledger
 	client *soak.Client
-	// mayNotDrain has the nodes that run a release whose drain may not finish.
-	mayNotDrain map[*harness.Node]bool
 }
 
-// build compiles files of testdata/node with a released commit, and with this tree.
-func build(t *testing.T, commit string, files ...string) (old, current string) {
+// build is the programs of one source tree.
+type build struct {
+	name    string // as the constant build in testdata/node
+	node    string
+	command string // banyan
+}
+
+// compile builds testdata/node of this tree, and the banyan command, with the library in tree. The name is a build tag.
+func compile(t *testing.T, name, tree string) build {
 	t.Helper()
-	const dir = "testdata/node"
-	return harness.BuildIn(t, needs.Commit(t, commit), dir, files...), harness.Build(t, dir, files...)
+	// An overlay adds the program to the module that has the PostgreSQL backend, without writing to the tree.
+	module := filepath.Join(tree, "contrib", "postgres")
+	files, err := filepath.Glob("testdata/node/*.go")
+	harness.Check(t, err)
+	added := map[string]string{}
+	for _, file := range files {
+		source, err := filepath.Abs(file)
+		harness.Check(t, err)
+		added[filepath.Join(module, "upgradenode", filepath.Base(file))] = source
+	}
+	text, err := json.Marshal(map[string]any{"Replace": added})
+	harness.Check(t, err)
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	harness.Check(t, os.WriteFile(overlay, text, 0o600))
+	return build{
+		name:    name,
+		node:    harness.Build(t, module, "-buildvcs=false", "-overlay", overlay, "-tags=postgres,"+name, "./upgradenode"),
+		command: harness.Build(t, tree, "-buildvcs=false", "./cmd/banyan"),
+	}
 }
 
-func newScript(t *testing.T, f features) *script {
+// newScript returns a script whose nodes have the further environment variables env.
+func newScript(t *testing.T, env ...string) *script {
 	c, err := harness.New(t).NewCluster(harness.Command{}, 3, "a-secret-of-this-test")
 	harness.Check(t, err)
 	l := new(Ledger)
 	setup, err := l.Setup(t.Context(), c)
 	harness.Check(t, err)
-	c.Command = harness.Command{Env: setup.Env, Consume: setup.Consume}
-	l.features = f
+	c.Command = harness.Command{Env: setup.Env, Consume: setup.Consume}.WithEnv(env...)
 	l.c.abort = func(err error) { t.Fatal(err) }
 	t.Cleanup(func() { harness.Check(t, l.c.problems.Err()) })
-	return &script{l.c, t, l, soak.NewClient(30*time.Second, c.Nodes...), map[*harness.Node]bool{}}
+	return &script{l.c, t, l, soak.NewClient(30*time.Second, c.Nodes...)}
 }
 
 // startLoad runs clients against every node, whether it is up or not. The pause limits the size of the states.
-func (c *script) startLoad(pause time.Duration) *soak.Load {
-	load := soak.Start(c.ctx, soak.Pace{Clients: clientsPerNode * len(c.Nodes), Pause: pause}, func(i int) error {
-		if !c.ledger.sendRandom(c.Nodes[i/clientsPerNode]) {
-			soak.Sleep(c.ctx, 100*time.Millisecond-pause) // a node that is down refuses at once
-		}
+func (c *script) startLoad() *soak.Load {
+	pace := soak.Pace{Clients: clientsPerNode * len(c.Nodes), Pause: 100 * time.Millisecond}
+	load := soak.Start(c.ctx, pace, func(i int) error {
+		c.ledger.sendRandom(c.Nodes[i/clientsPerNode])
 		return nil
 	})
 	c.t.Cleanup(load.Stop)
@@ -92,30 +112,17 @@ func (c *script) step(format string, args ...any) {
 	c.t.Log(time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-// logged returns the lines of all logs that contain text.
-func (c *script) logged(text string) []string {
-	lines := strings.Split(c.Logs(1e6), "\n")
-	return slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, text) })
-}
-
-// stop stops nodes gracefully, all at once.
-func (c *script) stop(nodes ...*harness.Node) {
+// stop stops a node gracefully.
+func (c *script) stop(n *harness.Node) {
 	c.t.Helper()
-	for _, n := range nodes {
-		n.Signal(syscall.SIGTERM)
-	}
-	for _, n := range nodes {
-		err := n.Wait(harness.Timeout)
-		exit, exited := errors.AsType[*exec.ExitError](err)
-		if err != nil && !(exited && exit.ExitCode() == 1 && c.mayNotDrain[n]) {
-			c.t.Errorf("after SIGTERM: %v", err)
-		}
+	if err := n.Stop(syscall.SIGTERM, harness.Timeout); err != nil {
+		c.t.Errorf("after SIGTERM: %v", err)
 	}
 }
 
 // start starts the stopped nodes, all at once, and waits until the whole cluster is ready.
-func (c *script) start(program string) {
+func (c *script) start(b build) {
 	c.t.Helper()
-	c.Command.Args = []string{program}
+	c.Command.Args = []string{b.node}
 	harness.Check(c.t, c.Up(c.t.Context()))
 }

@@ -1,7 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Node is the service of package placeupgrade. This file uses only the API of commit 6fe7244. Each other file adds the
-// features of the release that it is named after. A test names the files to build, and all of their init functions run.
+// Node is the service of package placeupgrade. This file has the accounts and the routes, and each other file adds a
+// group of features in its init function.
+//
+// The program must compile with this tree and with the previous release, which is built with the tag "previous". Where
+// their APIs differ, declare the same name in build_current.go and in build_previous.go.
 //
 // Every effect adds an ID to a ledger, which the test reads at /read/KEY. An event that is not stored is printed as
 // "event TEXT", and a broken guarantee that only the node can see as "violation TEXT".
@@ -9,7 +12,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -17,7 +19,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/supervisor"
@@ -79,7 +80,7 @@ func newLedger(context.Context, *banyan.Self) (*Ledger, error) {
 func (l *Ledger) add(id string) {
 	e := Entry{id, time.Now()}
 	l.Entries = append(l.Entries, e)
-	if l.Counts == nil { // a map that was empty when the released build saved it
+	if l.Counts == nil { // an empty map may be restored as nil
 		l.Counts = map[string]int{}
 	}
 	l.Counts[id[:1]]++
@@ -167,7 +168,7 @@ func ledgerOf(r *http.Request) banyan.Via[*Ledger] {
 	}
 }
 
-func routes(s *service.Service) http.Handler {
+func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	handle := func(pattern string, f handler) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -204,31 +205,6 @@ func routes(s *service.Service) http.Handler {
 			return read(ctx, r.PathValue("key"))
 		}
 		return banyan.Call(ctx, ledgerOf(r), Read{})
-	})
-	handle("POST /upgrade", func(ctx context.Context, _ *http.Request) (any, error) {
-		return true, s.DB.Upgrade(ctx)
-	})
-	// The node that plans the shards of a kind also migrates its rows.
-	handle("POST /planner", func(context.Context, *http.Request) (any, error) {
-		for _, p := range s.Placer.List() {
-			if p.Name == accounts.Name() && p.Node != "" {
-				return p.Node, nil
-			}
-		}
-		return nil, errors.Join(place.ErrNowhere, banyan.ErrNotDelivered)
-	})
-	// The number of rows in the table of commit 6fe7244 whose name has a prefix.
-	handle("POST /oldrows/{prefix}", func(_ context.Context, r *http.Request) (any, error) {
-		ctx := r.Context() // on a busy machine, thousands of rows take longer than the limit for one call
-		n, prefix := 0, r.PathValue("prefix")
-		from, before := fmt.Sprintf("%q", prefix), fmt.Sprintf("%q", prefix+"~")
-		err := db.At(s.Node.Name()).Rows(ctx, "banyan_place", from, before, func(row db.RowText) bool {
-			if strings.HasPrefix(row.Key, `"`+prefix) {
-				n++
-			}
-			return true
-		})
-		return n, err
 	})
 	return mux
 }

@@ -6,5 +6,5 @@ package main
 
 import "github.com/banyan-go/banyan/contrib/postgres"
 
-// The soak builds this file from the module contrib/postgres.
+// This file is built from the module contrib/postgres.
 func init() { parts = append(parts, postgres.Backend()) }

@@ -28,7 +28,7 @@ var (
 	mint   = place.Singleton("mint", newLedger, place.Transactional())
 	clocks = place.Entities("clock", newClock, place.Transactional(), place.Shards(3))
 
-	// This release has no place.Reply, so the job replies by a call. A rerun must have the same JobID.
+	// The job replies by a keyed call. A rerun must have the same JobID.
 	receipts = place.Jobs("receipt", func(ctx context.Context, r Receipt) error {
 		_, err := banyan.Call(ctx, wallets.Of(r.Wallet), Write{r.ID}, place.Once(place.JobID(ctx)))
 		return err
@@ -95,9 +95,10 @@ type Transfer struct {
 	Vault, Peer string
 	After       time.Duration
 	// Until then the turn fails with a temporary error after its nested call. The node that reruns it may have the
-	// other build, and must not make the call again: this release guarantees that between Transactional processes.
+	// other build, and must not make the call again.
 	FailUntil time.Time
-	Decline   bool // rolls the turn back
+	FailOn    string // the turn also fails in that way on this build
+	Decline   bool   // rolls the turn back
 }
 
 func (m Transfer) Call(l *Ledger, self *banyan.Self) (int, error) {
@@ -106,7 +107,7 @@ func (m Transfer) Call(l *Ledger, self *banyan.Self) (int, error) {
 			return 0, err
 		}
 	}
-	if time.Now().Before(m.FailUntil) {
+	if time.Now().Before(m.FailUntil) || m.FailOn == build {
 		return 0, context.DeadlineExceeded
 	}
 	l.add(m.ID)
@@ -135,6 +136,7 @@ func transfer(ctx context.Context, r *http.Request) (any, error) {
 		Peer:      r.FormValue("peer"),
 		After:     after,
 		FailUntil: time.UnixMilli(until),
+		FailOn:    r.FormValue("failon"),
 		Decline:   r.FormValue("decline") != "",
 	}
 	length, err := banyan.Call(ctx, ledgerOf(r), m, place.Once(m.ID))
@@ -216,7 +218,7 @@ func listPresent(ctx context.Context, _ *http.Request) (any, error) {
 	return names, err
 }
 
-// News has a time zone, so that nodes of protocol version 7 send it with hints.
+// News has a time zone, so that nodes send it with hints.
 type News struct {
 	ID string
 	At time.Time

@@ -11,12 +11,6 @@ import (
 
 const bells = 8
 
-var addedBy47d429b8 = features{
-	files:   []string{"47d429b8.go"},
-	senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendOpenOrConnect},
-	checks:  []check{(*Ledger).connectBells},
-}
-
 func bellKey(i int) string { return fmt.Sprint("bell", i) }
 
 func (l *Ledger) sendOpenOrConnect(n *harness.Node) bool {
@@ -29,7 +23,7 @@ func (l *Ledger) sendOpenOrConnect(n *harness.Node) bool {
 // newOpen returns the first message to a saved state machine, which then has a timeout, a job that waits for a
 // connection, and a postponed post.
 func (l *Ledger) newOpen() *operation {
-	op := l.newOperation("open", fmt.Sprint("door-", rand.Uint64()), l.delay())
+	op := l.newOperation("open", fmt.Sprint("door-", rand.Uint64()), delay())
 	op.query.Set("bell", bellKey(rand.N(bells)))
 	for _, suffix := range []string{".open", ".rung", ".shut", ".locked"} {
 		op.expect(op.key, suffix)

@@ -17,20 +17,13 @@ const (
 	watchedWallets = 6 // as in testdata/node
 )
 
-var addedByF29c4384 = features{
-	files:   []string{"f29c4384.go"},
-	senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendTransfer, (*Ledger).sendUnkeyed, (*Ledger).repeatRandom},
-	probes:  []func(*Ledger){(*Ledger).probeWatch, (*Ledger).probePubsub, probeSchedule("clock")},
-	checks:  []check{(*Ledger).checkPostOrder, (*Ledger).checkIndex, (*Ledger).checkPublished},
-}
-
 func walletKey(i int) string { return fmt.Sprint("wallet-", i%walletKeys) }
 
 func randomVault() string { return fmt.Sprint("vault-", rand.N(40)) }
 
 // newTransfer returns a turn of a wallet with a nested call, posts, jobs and a reminder. Each wallet posts to the next.
 func (l *Ledger) newTransfer(wallet int) *operation {
-	op := l.newOperation("transfer", walletKey(wallet), l.delay())
+	op := l.newOperation("transfer", walletKey(wallet), delay())
 	vault := randomVault()
 	peer := walletKey(wallet + 1)
 	op.query.Set("vault", vault)
@@ -52,6 +45,7 @@ func (l *Ledger) sendTransfer(n *harness.Node) bool {
 		op.query.Set("decline", "true")
 	case 1, 2: // only a later repeat succeeds
 		op.query.Set("until", fmt.Sprint(time.Now().Add(time.Second).UnixMilli()))
+		op.faulty = true
 	}
 	return l.begin(n, op)
 }

@@ -14,13 +14,6 @@ import (
 
 const memberKeys = 20
 
-var addedBy00f144bd = features{
-	files:   []string{"00f144bd.go"},
-	senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendEnrollOrClaim},
-	probes:  []func(*Ledger){probeSchedule("sweeps")},
-	checks:  []check{(*Ledger).checkJournals, (*Ledger).checkSeats, (*Ledger).checkNoWorkLeft},
-}
-
 func memberKey(i int) string { return fmt.Sprint("member-", i) }
 
 func (l *Ledger) sendEnrollOrClaim(n *harness.Node) bool {
@@ -32,7 +25,7 @@ func (l *Ledger) sendEnrollOrClaim(n *harness.Node) bool {
 
 // newEnroll returns a turn with a nested call, a log entry, limited jobs that reply, and a workflow.
 func (l *Ledger) newEnroll() *operation {
-	op := l.newOperation("enroll", memberKey(rand.N(memberKeys)), l.delay())
+	op := l.newOperation("enroll", memberKey(rand.N(memberKeys)), delay())
 	vault := randomVault()
 	op.query.Set("vault", vault)
 	op.query.Set("tenant", fmt.Sprint("tenant", rand.N(8)))

@@ -1,0 +1,9 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !previous
+
+package main
+
+// This file has the code that compiles only with this tree.
+
+const build = "current"
