@@ -64,7 +64,7 @@ func TestStoredRows(t *testing.T) {
 		migrate(t, space)
 		row, _, err := tablesOf(d).kinds.Dirty(t.Context(), "cart")
 		must(t, err)
-		row.CopiedAt = at
+		row.CopiedTo, row.CopiedAt = "cart:bob", at
 		kind, kindErr := etf.Marshal(row)
 		original, originalErr := etf.Marshal(dump(t, d, tablesOf(d).legacy)["cart:bob"])
 		must(t, errors.Join(kindErr, originalErr))

@@ -358,3 +358,62 @@ func TestMigrationOfLargeRows(t *testing.T) {
 		checkMigrated(t, hold(space, 1), want)
 	})
 }
+
+// Each start is cut off long before it could read all rows, as by a startup probe.
+func TestMigrationFinishesInShortAttempts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, dbs := openCluster(t, 3)
+		d := oldStore(t, dbs[0])
+		want := fill(t, d, "cart", 20*migrationBatch)
+		for attempt := 1; ; attempt++ {
+			space := declare(t, d, carts)
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			err := space.Migrate(ctx, noLog)
+			cancel()
+			switch {
+			case err != nil && attempt == 40:
+				t.Fatal("the migration has not finished:", err)
+			case err != nil:
+				pass(5 * time.Second)
+				continue
+			case attempt < 3:
+				t.Errorf("the migration needed only %d attempts", attempt)
+			}
+			if got := len(storedKeys(t, space)); got != len(want)*4/5 {
+				t.Errorf("%d keys were copied, want %d", got, len(want)*4/5)
+			}
+			return
+		}
+	})
+}
+
+// A singleton keeps its reminders, although a kind has copied its row first.
+func TestSharedNameKeepsRemindersOfProcess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, r := oldStore(t, openDB(t)), record("v", in(time.Hour))
+		putOld(t, d, "order:main", "", 1, r)
+		orders, single := declare(t, d, Kind{Name: "order", Shards: 1}), declareProcess(t, d, "order:main")
+		migrate(t, orders)
+		expect(t, single.Shard(0, 2), "", r)
+		expectDue(t, orders.Shard(0, 2))
+	})
+}
+
+// A state that has grown until the old table refused it is migrated too.
+func TestMigrationOfLargestRow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := oldStore(t, openDB(t))
+		var r Record
+		for size := 4 << 20; ; size -= 32 {
+			r = record(strings.Repeat("x", size), in(time.Hour))
+			err := d.db.Update(t.Context(), func(tx *db.Tx) error { return writeOld(tx, d, "cart", "k", 1, r) })
+			if !errors.Is(err, db.ErrTooLarge) {
+				must(t, err)
+				break
+			}
+		}
+		space := declare(t, d, Kind{Name: "cart", Shards: 1})
+		migrate(t, space)
+		checkMigrated(t, hold(space, 2), map[string]Record{"k": r})
+	})
+}
