@@ -29,7 +29,7 @@ func (l *Ledger) newEnroll() *operation {
 	vault := randomVault()
 	op.query.Set("vault", vault)
 	op.query.Set("tenant", fmt.Sprint("tenant", rand.N(8)))
-	op.expect("hot1", ".nested")
+	op.expect("account-"+vault, ".nested")
 	op.expect("journal-"+op.key, "")
 	op.expect(op.key, ".reply")
 	op.expect(op.key, ".named")

@@ -31,7 +31,7 @@ func (l *Ledger) newTransfer(wallet int) *operation {
 	op.query.Set("until", "0")
 	op.expect(vault, ".nested")
 	op.expect(peer, ".post")
-	op.expect("hot0", ".delayed")
+	op.expect("account-"+vault, ".delayed")
 	op.expect(op.key, ".reminder")
 	op.expect(op.key, ".job")
 	op.expect(op.key, ".delayedjob")

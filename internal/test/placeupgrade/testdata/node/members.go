@@ -82,7 +82,7 @@ type Enroll struct {
 
 func (m Enroll) Call(l *Ledger, self *banyan.Self) (int, error) {
 	// A rerun also repeats no call to an entity that is only Saved.
-	if _, err := banyan.Call(self, accounts.Of("hot1"), Write{m.ID + ".nested"}); err != nil {
+	if _, err := banyan.Call(self, accounts.Of("account-"+m.Vault), Write{m.ID + ".nested"}); err != nil {
 		return 0, err
 	}
 	l.add(m.ID)
