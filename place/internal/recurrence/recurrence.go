@@ -3,6 +3,7 @@
 package recurrence
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -41,11 +42,20 @@ func Next(spec string, last, now time.Time) (time.Time, error) {
 	if !strings.HasPrefix(text, "CRON_TZ=") && !strings.HasPrefix(text, "TZ=") {
 		text = "CRON_TZ=UTC " + text // nodes may differ in their local zone
 	}
+	if strings.Contains(text, "@every_") { // the library has no option to turn these off
+		return time.Time{}, errors.New(`unrecognized descriptor: use "@every"`)
+	}
+	text, wrapping := cutWrapping(text)
 	schedule, err := cron.MustNewParser(cronSyntax).Parse(text)
 	if err != nil {
 		return time.Time{}, err
 	}
 	if s, ok := schedule.(*cron.SpecSchedule); ok {
+		s.Minute |= wrapping[0]
+		s.Hour |= wrapping[1]
+		s.Dom |= wrapping[2]
+		s.Month |= wrapping[3]
+		s.Dow |= cron.NormalizeDOW(wrapping[4])
 		return nextOnWallClock(*s, now), nil
 	}
 	return schedule.Next(now), nil
