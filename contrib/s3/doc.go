@@ -17,6 +17,7 @@
 //	attempts    how often a request is tried, with exponential backoff; by default 6
 //	part-size   the size of the parts of an upload, from 5MiB to 1024MiB; by default 44MiB
 //
+// Without an endpoint, requests go to s3.dualstack.REGION.amazonaws.com, which also has IPv6 addresses.
 // AWS_CA_BUNDLE names a file with the trusted certificates. HTTPS_PROXY applies.
 //
 // # Credentials

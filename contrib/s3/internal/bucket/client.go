@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -29,7 +30,7 @@ func newClient(c config, transport http.RoundTripper) *s3.Client {
 		Region:       cmp.Or(c.region, defaultRegion),
 		UsePathStyle: c.pathStyle(),
 		HTTPClient:   checkedClient{transport},
-		Credentials: aws.NewCredentialsCache(aws.CredentialsProviderFunc(retrieveCredentials),
+		Credentials: aws.NewCredentialsCache(new(identity),
 			func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 30 * time.Second }),
 		Retryer: retry.NewStandard(func(o *retry.StandardOptions) {
 			o.MaxAttempts = c.attempts
@@ -44,7 +45,9 @@ func newClient(c config, transport http.RoundTripper) *s3.Client {
 		ContinueHeaderThresholdBytes: -1,
 		APIOptions:                   []func(*middleware.Stack) error{addContentMD5, addPlainRequest},
 	}
-	if c.endpoint.Host != amazonHost { // there, the SDK finds the endpoint of the region
+	if c.endpoint.Host == amazonHost { // the SDK finds the endpoint of the region, by default without IPv6
+		options.EndpointOptions.UseDualStackEndpoint = aws.DualStackEndpointStateEnabled
+	} else {
 		options.BaseEndpoint = new(c.endpoint.String())
 	}
 	return s3.New(options)
@@ -55,6 +58,9 @@ func temporary(err error) aws.Ternary {
 	if errors.As(err, new(*tls.CertificateVerificationError)) {
 		return aws.FalseTernary
 	}
+	if errors.As(err, new(*net.DNSError)) { // the name of a container does not resolve while it restarts
+		return aws.TrueTernary
+	}
 	switch errorCode(err) {
 	case "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "InternalError", "OperationAborted":
 		return aws.TrueTernary
@@ -63,7 +69,7 @@ func temporary(err error) aws.Ternary {
 	}
 	if r, ok := errors.AsType[*smithyhttp.ResponseError](err); ok {
 		status := r.HTTPStatusCode()
-		if status >= 500 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests {
+		if status >= 500 || status == http.StatusRequestTimeout {
 			return aws.TrueTernary
 		}
 		if status == http.StatusBadRequest && errors.As(err, new(*smithy.DeserializationError)) {

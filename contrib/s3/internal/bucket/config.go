@@ -50,9 +50,24 @@ func regionFromEnv() string { return cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_
 
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
+// checkVariables fails for a setting that would be ignored, which could select another server or identity.
+func checkVariables() error {
+	for _, variable := range os.Environ() {
+		name, _, _ := strings.Cut(variable, "=")
+		if rest, ok := strings.CutPrefix(name, "\ufeffAWS_"); ok {
+			return fmt.Errorf("the name of AWS_%s begins with a byte order mark: "+
+				"save the file of variables as UTF-8 without one", rest)
+		}
+	}
+	return nil
+}
+
 // parse never repeats a value in an error, because it may be a misplaced secret.
 func parse(location string) (config, error) {
 	c := config{region: regionFromEnv(), timeout: 30 * time.Second, attempts: 6, partSize: defaultPartSize}
+	if err := checkVariables(); err != nil {
+		return c, err
+	}
 	u, err := url.Parse(strings.TrimSpace(location))
 	switch {
 	case err != nil || u.Scheme != "s3" || u.Host == "" || u.Fragment != "":

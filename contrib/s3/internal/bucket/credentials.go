@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -25,9 +26,15 @@ import (
 // rereadKeys is how long keys without an expiry are cached. Other programs rotate them in the credentials file.
 const rereadKeys = time.Minute
 
-// retrieveCredentials runs with the first request and not in Open, so that a service starts without credentials.
-func retrieveCredentials(ctx context.Context) (v aws.Credentials, _ error) {
-	provider, err := credentialsProvider(ctx)
+// identity provides the credentials of a store.
+type identity struct {
+	// usedProfile keeps a file that is being rewritten, or has been removed, from selecting the machine's identity.
+	usedProfile atomic.Bool
+}
+
+// Retrieve runs with the first request and not in Open, so that a service starts without credentials.
+func (i *identity) Retrieve(ctx context.Context) (v aws.Credentials, _ error) {
+	provider, err := i.provider(ctx)
 	if err == nil {
 		v, err = provider.Retrieve(ctx)
 	}
@@ -42,9 +49,9 @@ func retrieveCredentials(ctx context.Context) (v aws.Credentials, _ error) {
 	return v, nil
 }
 
-// credentialsProvider returns the SDK's provider. The SDK alone would pass over half a key, or a profile without
+// provider returns the SDK's provider. The SDK alone would pass over half a key, or a profile without
 // credentials, and continue with the identity of the machine.
-func credentialsProvider(ctx context.Context) (aws.CredentialsProvider, error) {
+func (i *identity) provider(ctx context.Context) (aws.CredentialsProvider, error) {
 	if id, secret := env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY"); id+secret != "" {
 		return credentials.NewStaticCredentialsProvider(id, secret, env("AWS_SESSION_TOKEN")), nil
 	}
@@ -63,12 +70,15 @@ func credentialsProvider(ctx context.Context) (aws.CredentialsProvider, error) {
 		return nil, err
 	case profile.RoleARN != "" || profile.LoginSession != "":
 		// Unless the profile is named, the SDK prefers AWS_WEB_IDENTITY_TOKEN_FILE.
+		i.usedProfile.Store(env("AWS_WEB_IDENTITY_TOKEN_FILE") == "")
 	case !hasLogin && profile.CredentialProcess != "" && !hasShell():
+		i.usedProfile.Store(true)
 		return withoutShell(strings.Fields(profile.CredentialProcess)), nil
 	case hasLogin || profile.CredentialProcess != "":
+		i.usedProfile.Store(true)
 		named = profile.Profile
-	case named != "":
-		return nil, fmt.Errorf("AWS profile %q does not exist, or has no credentials", named)
+	case named != "" || i.usedProfile.Load():
+		return nil, fmt.Errorf("AWS profile %q does not exist, or has no credentials", cmp.Or(named, "default"))
 	}
 	metadata := imds.ClientDefaultEnableState
 	if strings.EqualFold(env("AWS_EC2_METADATA_DISABLED"), "true") {

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
 )
 
@@ -79,7 +81,7 @@ func TestProfileNeverFallsBack(t *testing.T) {
 			if c.variable != "" {
 				t.Setenv(c.variable, "b ")
 			}
-			v, err := retrieveCredentials(t.Context())
+			v, err := new(identity).Retrieve(t.Context())
 			if v.AccessKeyID != c.identity {
 				t.Errorf("got the identity %q and %v, want %q", v.AccessKeyID, err, c.identity)
 			}
@@ -92,7 +94,7 @@ func TestProfileNeverFallsBack(t *testing.T) {
 
 func wantIdentity(t *testing.T, want string) {
 	t.Helper()
-	if v, err := retrieveCredentials(t.Context()); v.AccessKeyID != want || err == nil && !v.CanExpire {
+	if v, err := new(identity).Retrieve(t.Context()); v.AccessKeyID != want || err == nil && !v.CanExpire {
 		t.Errorf("got the identity %q and %v, want %q until it is read again", v.AccessKeyID, err, want)
 	}
 }
@@ -158,4 +160,22 @@ func TestNoRequestWithoutCredentials(t *testing.T) {
 	t.Setenv("AWS_PROFILE", "gone")
 	_, err := open(t, b.URL("")).List(t.Context(), "")
 	wantError(t, err, `AWS profile "gone" does not exist`)
+}
+
+func TestRewrittenProfileDoesNotChangeIdentity(t *testing.T) {
+	file := filepath.Join(withProfiles(t, "", ""), "credentials")
+	cache := open(t, s3test.New(t, nil).URL("")).(*store).base.Options().Credentials.(*aws.CredentialsCache)
+	for _, step := range []struct{ keys, identity string }{
+		{"", "machine"},
+		{"[default]\n" + profileKeys, "profile"},
+		{"", ""},
+		{"[default]\n", ""},
+		{"[default]\n" + profileKeys, "profile"},
+	} {
+		writeFile(t, file, step.keys)
+		cache.Invalidate()
+		if v, err := cache.Retrieve(t.Context()); v.AccessKeyID != step.identity {
+			t.Errorf("%q: got the identity %q and %v, want %q", step.keys, v.AccessKeyID, err, step.identity)
+		}
+	}
 }

@@ -4,10 +4,15 @@ package bucket
 
 import (
 	"bytes"
+	"errors"
 	"io"
+	"io/fs"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -26,6 +31,8 @@ func TestUploadSurvivesProviderErrors(t *testing.T) {
 		body   string
 	}{
 		"conflict":        {"PUT", 409, "<Error><Code>OperationAborted</Code></Error>"},
+		"rate limit":      {"PUT", 429, "<Error><Code>TooManyRequests</Code></Error>"},
+		"proxy's limit":   {"PUT", 429, "<html><hr>Too Many Requests</html>"},
 		"truncated error": {"PUT", 400, "<Error><Code>RequestTi"},
 		"short body":      {"PUT", 400, "<Error><Code>InvalidRequest</Code><Message>The request body was too small</Message></Error>"},
 		"late failure":    {"POST", 200, " <Error><Code>InternalError</Code></Error>"},
@@ -118,4 +125,103 @@ func TestListReadsAllPages(t *testing.T) {
 	if list, err := s.List(t.Context(), ""); err != nil || len(list) != 3 {
 		t.Errorf("List: %v, %v", list, err)
 	}
+}
+
+// The documented permissions do not include s3:GetBucketLocation.
+func TestRegionIsFoundWithoutPermission(t *testing.T) {
+	t.Parallel()
+	for _, status := range []int{http.StatusOK, http.StatusMovedPermanently, http.StatusBadRequest, http.StatusForbidden} {
+		url := s3test.New(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			switch {
+			case r.URL.Query().Has("location"):
+				http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+			case r.Method == "HEAD":
+				w.Header().Set(regionHeader, "eu-west-3")
+				w.WriteHeader(status)
+			case !strings.Contains(r.Header.Get("Authorization"), "/eu-west-3/s3/"):
+				http.Error(w, "<Error><Code>PermanentRedirect</Code></Error>", http.StatusMovedPermanently)
+			default:
+				next.ServeHTTP(w, r)
+			}
+		}).URL("")
+		roundTrip(t, open(t, strings.TrimSuffix(url, "&region=us-east-1")), "a", 1)
+	}
+}
+
+func TestRedirectIsAnError(t *testing.T) {
+	t.Parallel()
+	for code, status := range map[string]int{"PermanentRedirect": 301, "TemporaryRedirect": 307} {
+		s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+			if r.URL.Path == "/elsewhere" {
+				t.Errorf("%s was followed", code)
+			}
+			w.Header().Set("Location", "/elsewhere")
+			http.Error(w, "<Error><Code>"+code+"</Code></Error>", status)
+		}).URL(""))
+		wantError(t, s.Put(t.Context(), "a", strings.NewReader("a")), "set ?region=")
+	}
+}
+
+// unresolved fails its first request as the name of a container does while that restarts.
+type unresolved struct {
+	recorder
+	failed bool
+}
+
+func (u *unresolved) RoundTrip(request *http.Request) (*http.Response, error) {
+	if !u.failed {
+		u.failed = true
+		return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", IsNotFound: true}}
+	}
+	return u.recorder.RoundTrip(request)
+}
+
+func TestUnknownHostIsRetried(t *testing.T) {
+	t.Parallel()
+	c, err := parse("s3://shop?endpoint=http://127.0.0.1&region=us-east-1")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &store{config: c, base: newClient(c, new(unresolved))}
+	if err := s.Delete(t.Context(), "a"); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestFailedAbortDoesNotHideTheCause(t *testing.T) {
+	t.Parallel()
+	s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		switch r.Method {
+		case "PUT":
+			io.Copy(io.Discard, r.Body)
+			http.Error(w, "<Error><Code>QuotaExceeded</Code></Error>", http.StatusForbidden)
+		case "DELETE":
+			http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	}).URL(""))
+	err := s.Put(t.Context(), "a", bytes.NewReader(make([]byte, partSize)))
+	wantError(t, err, "QuotaExceeded")
+	if errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestLostCompletionIsNotAborted(t *testing.T) {
+	t.Parallel()
+	var lost atomic.Bool
+	s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+		switch {
+		case r.Method == "DELETE":
+			t.Error("the completed upload was aborted")
+			http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+		case r.Method == "POST" && r.URL.Query().Has("uploadId") && !lost.Swap(true):
+			next.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusGatewayTimeout)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	}).URL(""))
+	roundTrip(t, s, "a", partSize)
 }

@@ -156,6 +156,8 @@ func TestRegionIsAskedOnce(t *testing.T) {
 				w.Header().Set(regionHeader, c.header)
 				w.WriteHeader(c.status)
 				io.WriteString(w, c.body)
+			} else if r.Method == "HEAD" {
+				w.WriteHeader(http.StatusForbidden)
 			} else if signature := r.Header.Get("Authorization"); !strings.Contains(signature, "/"+c.region+"/s3/") {
 				t.Errorf("%s: got %s", name, signature)
 			}
@@ -177,9 +179,9 @@ func (r *recorder) RoundTrip(request *http.Request) (*http.Response, error) {
 
 func TestAddressing(t *testing.T) {
 	for url, want := range map[string]string{
-		"s3://shop/p?endpoint=https://s3.amazonaws.com":                 "https://shop.s3.eu-west-3.amazonaws.com/p/a",
-		"s3://my.shop/p?endpoint=https://s3.amazonaws.com":              "https://s3.eu-west-3.amazonaws.com/my.shop/p/a",
-		"s3://shop/p?endpoint=https://s3.amazonaws.com&addressing=path": "https://s3.eu-west-3.amazonaws.com/shop/p/a",
+		"s3://shop/p?endpoint=https://s3.amazonaws.com":                 "https://shop.s3.dualstack.eu-west-3.amazonaws.com/p/a",
+		"s3://my.shop/p?endpoint=https://s3.amazonaws.com":              "https://s3.dualstack.eu-west-3.amazonaws.com/my.shop/p/a",
+		"s3://shop/p?endpoint=https://s3.amazonaws.com&addressing=path": "https://s3.dualstack.eu-west-3.amazonaws.com/shop/p/a",
 		"s3://shop/p?endpoint=https://s3.eu-west-3.amazonaws.com":       "https://shop.s3.eu-west-3.amazonaws.com/p/a",
 		"s3://shop/p?endpoint=https://s3-1.eu-west-3.elb.amazonaws.com": "https://s3-1.eu-west-3.elb.amazonaws.com/shop/p/a",
 		"s3://shop/p?endpoint=https://storage.googleapis.com":           "https://shop.storage.googleapis.com/p/a",

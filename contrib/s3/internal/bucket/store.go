@@ -67,23 +67,49 @@ func (s *store) client(ctx context.Context) (*s3.Client, error) {
 	if client := s.regional.Load(); client != nil {
 		return client, nil
 	}
-	options := s.base.Options()
-	location, err := s.base.GetBucketLocation(ctx, &s3.GetBucketLocationInput{Bucket: &s.bucket},
-		func(o *s3.Options) { o.UsePathStyle = s.addressing != "virtual" })
-	refusal, answered := errors.AsType[*smithyhttp.ResponseError](err)
-	switch code := errorCode(err); {
-	case err == nil && location.LocationConstraint == types.BucketLocationConstraintEu:
-		options.Region = "eu-west-1"
-	case err == nil:
-		options.Region = cmp.Or(strings.TrimSpace(string(location.LocationConstraint)), defaultRegion)
-	case answered && code != "" && refusal.Response.Header.Get(regionHeader) != "":
-		options.Region = refusal.Response.Header.Get(regionHeader)
-	case code != "AccessDenied" && code != "NotImplemented": // the service needs no permission for this request
+	region, err := s.askRegion(ctx)
+	if err != nil {
 		return nil, err
 	}
+	options := s.base.Options()
+	options.Region = cmp.Or(region, defaultRegion)
 	client := s3.New(options)
 	s.regional.Store(client)
 	return client, nil
+}
+
+// askRegion returns the region of the bucket, or "" if the server names none.
+func (s *store) askRegion(ctx context.Context) (string, error) {
+	addressing := func(o *s3.Options) { o.UsePathStyle = s.addressing != "virtual" }
+	location, err := s.base.GetBucketLocation(ctx, &s3.GetBucketLocationInput{Bucket: &s.bucket}, addressing)
+	switch code := errorCode(err); {
+	case err == nil && location.LocationConstraint == types.BucketLocationConstraintEu:
+		return "eu-west-1", nil
+	case err == nil:
+		return strings.TrimSpace(string(location.LocationConstraint)), nil
+	case code != "" && regionInError(err) != "":
+		return regionInError(err), nil
+	case code == "NotImplemented":
+		return "", nil
+	case code != "AccessDenied":
+		return "", err
+	}
+	// The service needs no permission for either request. Amazon names the region even when it refuses this one.
+	head, err := s.base.HeadBucket(ctx, &s3.HeadBucketInput{Bucket: &s.bucket}, addressing)
+	switch {
+	case err == nil:
+		return aws.ToString(head.BucketRegion), nil
+	case errorCode(err) != "":
+		return regionInError(err), nil
+	}
+	return "", err
+}
+
+func regionInError(err error) string {
+	if refusal, ok := errors.AsType[*smithyhttp.ResponseError](err); ok {
+		return refusal.Response.Header.Get(regionHeader)
+	}
+	return ""
 }
 
 func (s *store) List(ctx context.Context, after string) ([]backup.Object, error) {
@@ -136,13 +162,13 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	uploader := transfermanager.New(client, func(o *transfermanager.Options) {
+	token := rand.Text()
+	uploader := transfermanager.New(uploadClient{client, token}, func(o *transfermanager.Options) {
 		o.PartSizeBytes, o.MultipartUploadThreshold = s.partSize, s.partSize
 		o.Concurrency = 1 // each further request holds another part in memory
 		o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 		o.FailTimeout = abortTimeout // or else a canceled upload is not aborted
 	})
-	token := rand.Text()
 	_, err = uploader.UploadObject(ctx, &transfermanager.UploadObjectInput{
 		Bucket:      &s.bucket,
 		Key:         &key,
@@ -154,13 +180,33 @@ func (s *store) put(ctx context.Context, key string, r io.Reader) error {
 	if errors.As(err, new(*http.MaxBytesError)) {
 		return fmt.Errorf("the backup is larger than %d parts of %d MiB: raise part-size in the URL", maxParts, s.partSize>>20)
 	}
-	if errorCode(err) == "NoSuchUpload" { // perhaps an attempt completed the upload, and its response was lost
-		head, headErr := client.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.bucket, Key: &key})
-		if headErr == nil && head.Metadata[uploadMetadata] == token {
-			return nil
+	return err
+}
+
+// uploadClient is the client for one upload.
+type uploadClient struct {
+	*s3.Client
+	token string // the value of uploadMetadata
+}
+
+// CompleteMultipartUpload also succeeds if an attempt completed the upload, and its response was lost.
+func (c uploadClient) CompleteMultipartUpload(ctx context.Context, in *s3.CompleteMultipartUploadInput,
+	options ...func(*s3.Options)) (*s3.CompleteMultipartUploadOutput, error) {
+	out, err := c.Client.CompleteMultipartUpload(ctx, in, options...)
+	if errorCode(err) == "NoSuchUpload" {
+		head, headErr := c.HeadObject(ctx, &s3.HeadObjectInput{Bucket: in.Bucket, Key: in.Key})
+		if headErr == nil && head.Metadata[uploadMetadata] == c.token {
+			return &s3.CompleteMultipartUploadOutput{}, nil
 		}
 	}
-	return err
+	return out, err
+}
+
+// AbortMultipartUpload never fails, because the uploader would put its error before the cause of the abort.
+func (c uploadClient) AbortMultipartUpload(ctx context.Context, in *s3.AbortMultipartUploadInput,
+	options ...func(*s3.Options)) (*s3.AbortMultipartUploadOutput, error) {
+	_, _ = c.Client.AbortMultipartUpload(ctx, in, options...) // otherwise the bucket's lifecycle rule does it
+	return &s3.AbortMultipartUploadOutput{}, nil
 }
 
 func (s *store) Delete(ctx context.Context, name string) error {
@@ -188,7 +234,7 @@ func (s *store) explain(op, name string, err error) error {
 		err = fmt.Errorf("the credentials were rejected (%s): check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", code)
 	case "AccessDenied":
 		err = fmt.Errorf("%w (the credentials must allow listing the bucket, and getting, putting and deleting objects)", err)
-	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion":
+	case "AuthorizationHeaderMalformed", "PermanentRedirect", "TemporaryRedirect", "InvalidRegion":
 		err = fmt.Errorf("%w (set ?region= to the region of the bucket)", err)
 	}
 	return fmt.Errorf("%s s3://%s/%s%s at %s: %w", op, s.bucket, s.prefix, name, s.endpoint.Host, err)

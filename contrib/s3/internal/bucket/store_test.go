@@ -252,3 +252,9 @@ func TestInvalidURLs(t *testing.T) {
 		wantError(t, err, want)
 	}
 }
+
+func TestVariableWithByteOrderMarkIsRefused(t *testing.T) {
+	t.Setenv("\ufeffAWS_PROFILE", "hunter2")
+	_, err := parse("s3://bucket?endpoint=http://127.0.0.1")
+	wantError(t, err, "AWS_PROFILE begins with a byte order mark")
+}
