@@ -312,16 +312,20 @@ func TestMigrationOfSharedNames(t *testing.T) {
 	}
 }
 
-// A reminder of kind "order:draft" does not also wake an entity of kind "order".
+// A reminder of kind "order:draft" does not also wake an entity of kind "order", which is migrated before the former
+// has been declared.
 func TestSharedNameKeepsOneReminder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, at := oldStore(t, openDB(t)), in(time.Hour)
 		putOld(t, d, "order:draft", "7", 1, record("v", at))
-		orders, drafts := declare(t, d, Kind{Name: "order", Shards: 1}), declare(t, d, Kind{Name: "order:draft", Shards: 1})
-		migrate(t, orders)
-		migrate(t, drafts)
-		expectDue(t, drafts.Shard(0, 1), Wake{at, "7"})
-		expectDue(t, orders.Shard(0, 1))
+		for _, kind := range []struct {
+			name string
+			due  []Wake
+		}{{"order", nil}, {"order:draft", []Wake{{at, "7"}}}} {
+			space := declare(t, d, Kind{Name: kind.name, Shards: 1})
+			migrate(t, space)
+			expectDue(t, space.Shard(0, 1), kind.due...)
+		}
 	})
 }
 
