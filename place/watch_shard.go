@@ -42,7 +42,7 @@ type watchNotice struct {
 	Appended []store.LogEntry
 }
 
-// MarshalTerm encodes a notice that is not complete as its stamp, which is what earlier releases send and expect.
+// MarshalTerm encodes a notice that is not complete as its stamp, which is what the previous release sends and expects.
 func (n watchNotice) MarshalTerm() (any, error) {
 	if !n.Complete {
 		return n.Stamp, nil
@@ -69,7 +69,19 @@ func (m watchQuery) Call(s *remoteServer, self *banyan.Self) (watchNotice, error
 	if !ok {
 		return watchNotice{}, ErrNowhere
 	}
-	return w.(*watchedKeys).await(m, self)
+	return w.(*watchedKeys).await(m, self, s.p)
+}
+
+// endWatchPolls is called when a drain has moved all shards that it can. The others stay until the node stops, and the
+// drain would wait for their queries, each of which is followed by another. So they are answered, and the next ones
+// fail until the drain is taken back.
+func (p *Placer) endWatchPolls() {
+	p.drained.Store(true)
+	for _, l := range p.kinds {
+		for _, w := range l.watched.Range {
+			w.(*watchedKeys).answerAll()
+		}
+	}
 }
 
 // watchedKeys has the keys of a shard that were asked for lately. Entities report their commits to it directly, so
@@ -95,11 +107,11 @@ type waitingQuery struct {
 	reply banyan.Later[watchNotice]
 }
 
-func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (watchNotice, error) {
+func (w *watchedKeys) await(m watchQuery, self *banyan.Self, p *Placer) (watchNotice, error) {
 	w.used.Store(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
+	if w.closed || p.drained.Load() && p.node.Draining(p.node.Name()) {
 		return watchNotice{}, ErrNowhere
 	}
 	k := w.keys[m.Key]
@@ -176,9 +188,11 @@ func (k *watchedKey) take(complete bool, entries []store.LogEntry) func() {
 
 func (w *watchedKeys) expire(key string, k *watchedKey) {
 	w.mu.Lock()
-	if k.asked && !w.closed {
+	switch {
+	case w.keys[key] != k: // answerAll has forgotten it, and the key may be watched again
+	case k.asked:
 		k.timer.Reset(watchPoll)
-	} else {
+	default:
 		k.timer.Stop()
 		delete(w.keys, key)
 	}
@@ -191,12 +205,20 @@ func (w *watchedKeys) expire(key string, k *watchedKey) {
 // close answers all queries. Their next ones fail, and the watchers look for the shard again.
 func (w *watchedKeys) close() {
 	w.mu.Lock()
+	w.closed = true
+	w.mu.Unlock()
+	w.answerAll()
+}
+
+// answerAll answers the waiting queries, and forgets their keys.
+func (w *watchedKeys) answerAll() {
+	w.mu.Lock()
 	var answers []func()
 	for _, k := range w.keys {
 		k.timer.Stop()
 		answers = append(answers, k.take(false, nil))
 	}
-	w.keys, w.closed = nil, true
+	w.keys = nil
 	w.mu.Unlock()
 	for _, answer := range answers {
 		answer()

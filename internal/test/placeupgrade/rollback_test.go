@@ -57,8 +57,8 @@ func (c *script) updateAndRollBack(previous, current build) {
 	c.audit()
 
 	// Work that is finished but still stored would now run again.
-	c.step("kill and restart all nodes")
-	c.KillAll()
+	c.step("stop and restart all nodes")
+	c.stop(c.Nodes...)
 	c.start(current)
 	c.audit()
 	c.t.Log(c.ledger.summary())

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -112,12 +113,18 @@ func (c *script) step(format string, args ...any) {
 	c.t.Log(time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
 }
 
-// stop stops a node gracefully.
-func (c *script) stop(n *harness.Node) {
+// stop stops nodes gracefully, all at once.
+func (c *script) stop(nodes ...*harness.Node) {
 	c.t.Helper()
-	if err := n.Stop(syscall.SIGTERM, harness.Timeout); err != nil {
-		c.t.Errorf("after SIGTERM: %v", err)
+	var stopping sync.WaitGroup
+	for _, n := range nodes {
+		stopping.Go(func() {
+			if err := n.Stop(syscall.SIGTERM, harness.Timeout); err != nil {
+				c.t.Errorf("after SIGTERM: %v", err)
+			}
+		})
 	}
+	stopping.Wait()
 }
 
 // start starts the stopped nodes, all at once, and waits until the whole cluster is ready.
