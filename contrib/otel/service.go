@@ -143,7 +143,7 @@ func startExporter(ctx context.Context, s *service.Service) (service.Running, er
 }
 
 func newProvider(ctx context.Context, node *banyan.Node) (_ *sdk.TracerProvider, err error) {
-	defer guard.Catch(&err, "the OpenTelemetry SDK") // as for a negative OTEL_BSP_MAX_QUEUE_SIZE
+	defer guard.Catch(&err, "the OpenTelemetry SDK") // as for an OTEL_BSP_MAX_QUEUE_SIZE that no channel can have
 	name := cmp.Or(seam.ServiceName(node), "unknown_service")
 	origin, err := resource.New(ctx, resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", name), attribute.String("service.instance.id", string(node.Name()))),

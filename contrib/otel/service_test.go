@@ -41,7 +41,8 @@ func exportedBy(t *testing.T, variable string) string {
 func TestVariablesNeverStopTheService(t *testing.T) {
 	for variable, want := range map[string]string{
 		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":                  "",
-		"OTEL_BSP_MAX_QUEUE_SIZE=-1":                        "",
+		"OTEL_BSP_MAX_QUEUE_SIZE=-1":                        "shop shop@127.0.0.1", // the SDK uses its default
+		"OTEL_BSP_MAX_QUEUE_SIZE=9223372036854775807":       "",
 		"OTEL_TRACES_EXPORTER=console, OTLP":                "shop shop@127.0.0.1",
 		"OTEL_RESOURCE_ATTRIBUTES=broken,service.name=till": "till shop@127.0.0.1",
 	} {
