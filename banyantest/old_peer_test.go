@@ -4,9 +4,7 @@ package banyantest_test
 
 import (
 	"errors"
-	"log/slog"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,37 +14,25 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/test/warnings"
 )
 
-type refusalLog struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *refusalLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(b)
-}
-
-func (l *refusalLog) expectOne(t *testing.T) {
+func expectOneRefusal(t *testing.T, log *warnings.Log) {
 	t.Helper()
 	synctest.Wait()
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	const line = `level=ERROR msg="refused a peer whose Banyan build is too old"`
-	text := l.text.String()
+	text := log.String()
 	if strings.Count(text, line) != 1 || !strings.Contains(text, `remedy="stop all nodes, and start the new build`) {
 		t.Errorf("want one refusal with its remedy in the log:\n%s", text)
 	}
 }
 
 // withOldPeer runs a test with the nodes new@sim and old@sim, whose version is too old. They are not connected.
-func withOldPeer(t *testing.T, test func(t *testing.T, sim *banyantest.Sim, log *refusalLog)) {
+func withOldPeer(t *testing.T, test func(t *testing.T, sim *banyantest.Sim, log *warnings.Log)) {
 	synctest.Test(t, func(t *testing.T) {
-		log := &refusalLog{}
+		log := &warnings.Log{}
 		sim := banyantest.Cluster(t, banyantest.Nodes("new@sim", "old@sim"),
-			banyantest.NodeOptions(banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))))
+			banyantest.NodeOptions(log.Option()))
 		protocol.Pretend(sim.Node("old@sim"), protocol.Oldest-1)
 		test(t, sim, log)
 	})
@@ -64,7 +50,7 @@ func (countCall) Call(c *callCounter, _ *banyan.Self) (int, error) {
 func init() { banyan.RegisterCall[countCall]("%count_call") }
 
 func TestCallToOldPeerFailsWithTheRemedy(t *testing.T) {
-	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, log *refusalLog) {
+	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, log *warnings.Log) {
 		old := sim.Node("old@sim")
 		counter, err := banyan.SpawnState(old, &callCounter{}, banyan.Name("counter"))
 		if err != nil {
@@ -85,12 +71,12 @@ func TestCallToOldPeerFailsWithTheRemedy(t *testing.T) {
 		if calls, err := banyan.Call(old.Context(t.Context()), counter, countCall{}); calls != 1 {
 			t.Errorf("the first local call is number %d: %v", calls, err)
 		}
-		log.expectOne(t)
+		expectOneRefusal(t, log)
 	})
 }
 
 func TestOldPeerIsRefusedWhenItDials(t *testing.T) {
-	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, log *refusalLog) {
+	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, log *warnings.Log) {
 		current, old := sim.Node("new@sim"), sim.Node("old@sim")
 		receiver, watcher := banyantest.NewProbe(t, current), banyantest.NewProbe(t, old)
 		watcher.MonitorNodes()
@@ -99,19 +85,19 @@ func TestOldPeerIsRefusedWhenItDials(t *testing.T) {
 		}
 		banyantest.Expect[banyan.NodeDown](watcher, time.Minute)
 		receiver.ExpectNothing(time.Second)
-		log.expectOne(t)
+		expectOneRefusal(t, log)
 		if nodes := current.Nodes(); len(nodes) != 0 {
 			t.Errorf("connected to %v", nodes)
 		}
 		if err := old.Connect(t.Context(), current.Name()); !errors.Is(err, dist.ErrRefused) {
 			t.Errorf("the second attempt: %v, want a refusal in the handshake", err)
 		}
-		log.expectOne(t)
+		expectOneRefusal(t, log)
 	})
 }
 
 func TestRefusedPeerConnectsAfterItsUpdate(t *testing.T) {
-	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, _ *refusalLog) {
+	withOldPeer(t, func(t *testing.T, sim *banyantest.Sim, _ *warnings.Log) {
 		ctx := sim.Node("new@sim").Context(t.Context())
 		if err := friend.Of[banyan.Node]().Greet(ctx, "old@sim"); !errors.As(err, new(*protocol.TooOldError)) {
 			t.Fatalf("before the update: %v", err)

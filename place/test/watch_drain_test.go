@@ -4,7 +4,7 @@ package place_test
 
 import (
 	"context"
-	"iter"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,20 +17,28 @@ func TestWatchDoesNotHoldUpLastDrain(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		ctx, cancel := context.WithCancel(c.On(0))
 		defer cancel()
-		next, stop := iter.Pull2(funds.Watch(ctx, "ann"))
-		defer stop()
-		depositAndWatch := func(want int) {
+		var seen atomic.Int64
+		go func() { // until cancel
+			for f, err := range funds.Watch(ctx, "ann") {
+				if err == nil && f != nil {
+					seen.Store(int64(f.Cents))
+				}
+			}
+		}()
+		depositAndWatch := func(want int64) {
 			t.Helper()
 			_, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 1})
 			must(t, err)
-			if f, err, _ := next(); err != nil || f.Cents != want {
-				t.Fatalf("the watcher got %+v, %v, want %d cents", f, err, want)
+			c.Pass(time.Second)
+			if got := seen.Load(); got != want {
+				t.Errorf("the watcher has seen %d cents, want %d", got, want)
 			}
 		}
 		depositAndWatch(1)
-		c.Pass(time.Second)
 		member := c.Service(0).Cluster
-		must(t, member.Quiesce(banyan.Within(ctx, 5*time.Second)))
+		if err := member.Quiesce(banyan.Within(ctx, 5*time.Second)); err != nil {
+			t.Error(err)
+		}
 		must(t, member.Undrain(ctx))
 		c.Pass(5 * time.Second)
 		depositAndWatch(2)

@@ -24,7 +24,7 @@ type Test struct {
 // String returns the test as the page writes it.
 func (t Test) String() string { return t.Dir + "." + t.Name }
 
-// IsDrill reports whether the test needs an idle machine or builds of earlier releases. Only .ci/nightly runs these.
+// IsDrill reports whether the test needs an idle machine or the previous release. Each has its own part in CI.
 func (t Test) IsDrill() bool { return slices.Contains(drills, t.Dir) }
 
 var drills = []string{"internal/test/pressure", "internal/test/placeupgrade", "internal/test/restoredrill"}

@@ -69,7 +69,7 @@ func TestStoredRows(t *testing.T) {
 		original, originalErr := etf.Marshal(dump(t, d, tablesOf(d).legacy)["cart:bob"])
 		must(t, errors.Join(kindErr, originalErr))
 		compareStored(t, fmt.Sprintf("%x\n%x\n", kind, original), "originals.txt")
-		startLater(t, space, keepOriginals)
+		startLater(t, space, originalsLifetime)
 		write() // replaces the times that the migration took from the clock
 		for _, s := range h {
 			_, err := s.IndexExpiry(t.Context(), func(keys []string) { t.Errorf("keys without a due row: %q", keys) })

@@ -96,7 +96,7 @@ func storedKeys(t *testing.T, s *Space) map[string]bool {
 func checkMigrated(t *testing.T, h holder, want map[string]Record) {
 	t.Helper()
 	d := h[0].space.d
-	startLater(t, h[0].space, keepOriginals-time.Second)
+	startLater(t, h[0].space, originalsLifetime-time.Second)
 	if rows, hints := dump(t, d, tablesOf(d).legacy), dump(t, d, tablesOf(d).hints); len(rows)+len(hints) > 0 {
 		t.Errorf("%d rows and %d hints are left in the old tables", len(rows), len(hints))
 	}
@@ -296,14 +296,14 @@ func TestMigrationOfSharedNames(t *testing.T) {
 				expect(t, shards[i], keys[i], record("shared"))
 				put(t, shards[i], keys[i], Record{})
 				if keys[i] != "" {
-					startLater(t, shards[i].space, keepOriginals-time.Hour)
+					startLater(t, shards[i].space, originalsLifetime-time.Hour)
 				}
 			}
 			for range 2 { // with the original, and without
 				for i, s := range shards {
 					expect(t, s, keys[i], Record{})
 				}
-				startLater(t, shards[0].space, keepOriginals)
+				startLater(t, shards[0].space, originalsLifetime)
 			}
 			if rows := dump(t, d, tablesOf(d).legacy); len(rows) != 1 || !rows["orders:7"].Saved {
 				t.Errorf("old table: got %v, want only the row of another kind", rows)
