@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/protomsg"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -30,7 +31,7 @@ func Columns(v reflect.Value, times bool, limit int) []Column {
 		return nil
 	}
 	p, err := planOf(v.Type())
-	s := splitter{encoder: encoder{omitZero: true, omitTimes: !times, lossy: func(error) {}}, limit: limit}
+	s := splitter{encoder: encoder{omitZero: true, omitTimes: !times, compactJSON: true, lossy: func(error) {}}, limit: limit}
 	s.columns = make([]Column, 1, 4)
 	if err != nil || !s.split(0, p, addressable(v)) {
 		return nil
@@ -81,6 +82,8 @@ func (s *splitter) split(column int, p *plan, v reflect.Value) bool {
 	switch kind := v.Kind(); {
 	case p.class == classTime && s.omitTimes:
 		mark(majorTag, tagTime)
+	case p.class == classStruct && s.omitTimes && protomsg.IsTimestamp(p.typ):
+		mark(majorMap, 0) // as for any struct, so it agrees with stored columns that also have its fields
 	case p.class == classStruct:
 		mark(majorMap, 0)
 		for _, f := range p.fields {

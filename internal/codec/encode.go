@@ -36,6 +36,8 @@ type encoder struct {
 	// omitZero writes structs as an indefinite map without the fields that are zero. It cannot be decoded.
 	omitZero, omitTimes bool
 	tables              int // placeholders written
+	// compactJSON removes the white space from the JSON of protobuf messages, which varies with the executable.
+	compactJSON bool
 
 	ancestor *ancestor // with omitZero, the type to write the value as; may be nil
 	hints    bool      // see message.go

@@ -7,6 +7,7 @@ import (
 	"encoding"
 	"encoding/gob"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"math/big"
 	"reflect"
@@ -137,6 +138,11 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	data, err := m.marshal(v.Addr())
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.name, err)
+	}
+	if e.compactJSON && p.protobuf && m.tag == tagJSON {
+		if err := (*jsontext.Value)(&data).Compact(); err != nil {
+			return fmt.Errorf("%s: %w", m.name, err)
+		}
 	}
 	if e.exceeds(len(data)) {
 		return errLimit

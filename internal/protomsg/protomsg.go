@@ -32,6 +32,11 @@ func Is(t reflect.Type) bool {
 	return ok
 }
 
+// IsTimestamp reports whether t is the struct of google.protobuf.Timestamp.
+func IsTimestamp(t reflect.Type) bool {
+	return t.Name() == "Timestamp" && t.PkgPath() == "google.golang.org/protobuf/types/known/timestamppb"
+}
+
 // reflectMessage returns p.ProtoReflect().
 func reflectMessage(p reflect.Value) reflect.Value {
 	return p.MethodByName("ProtoReflect").Call(nil)[0]
@@ -62,6 +67,7 @@ func (f function) call() (out reflect.Value, err error) {
 func size(methods, message reflect.Value) int {
 	f := newFunction(methods, "Size")
 	f.arg("Message").Set(message)
+	f.arg("Flags").SetUint(marshalDeterministic) // as in Marshal, which uses the sizes that this caches
 	out, _ := f.call()
 	return int(out.FieldByName("Size").Int())
 }
