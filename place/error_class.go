@@ -48,7 +48,7 @@ type ErrorClass struct {
 	Temporary, Maybe bool
 	// Permanent reports whether the error was marked with [Permanent].
 	Permanent bool
-	// RetryAfter is the delay before the next attempt, such as that given to [RetryAfter] or [NotNow]. It is zero
+	// RetryAfter is the delay before the next attempt, such as that given to [NotNow]. It is zero
 	// if the error specifies none.
 	RetryAfter time.Duration
 }

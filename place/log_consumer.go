@@ -37,7 +37,7 @@ func (c *consumer) placed() *declaration { return c.d }
 // [DeadLetter], until it succeeds. If the error is [Permanent], or the entry keeps crashing nodes, retries stop
 // until an operator retries the dead letter, or discards it to skip the entry.
 //
-// If run marks its own error with [NotNow] or [RetryAfter], the consumer pauses on that node. If it passes on such
+// If run marks its own error with [NotNow], the consumer pauses on that node. If it passes on such
 // an error from a call, only the key is delayed. To pause a consumer on all nodes, call [Remote.PauseJobs] with
 // "consumer/" followed by its name.
 //

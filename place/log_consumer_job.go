@@ -87,7 +87,7 @@ func (o *office) resolveHeld(consumer string, held heldEntry) error {
 		}
 	}
 	if errors.Is(err, logs.ErrNotLoaded) { // or it has moved, and the job with it
-		return RetryAfter(err, retry.FirstPause)
+		return retryAfter(err, retry.FirstPause)
 	}
 	return err
 }

@@ -113,7 +113,7 @@ type JobStats struct {
 	Name string
 	// Waiting counts the jobs that are due, and those that are blocked without having failed: on a client, a
 	// full outbox or another build, or after [NotNow]. The count of blocked jobs has the same limits as
-	// Retrying. Delayed jobs, and jobs that poll with [RetryAfter], are not counted. Running counts the jobs
+	// Retrying. Delayed jobs, and jobs that will [Continue], are not counted. Running counts the jobs
 	// that are running.
 	Waiting, Running int
 	// Oldest is the longest time that any due job has been queued in the node's memory.

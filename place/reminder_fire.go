@@ -171,7 +171,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	if history.givenUp == nil {
 		switch proceed, failed := s.noteAttempt(r); {
 		case failed != nil:
-			err = RetryAfter(failed, time.Second)
+			err = retryAfter(failed, time.Second)
 		case !proceed:
 			s.arm()
 			return nil
@@ -190,7 +190,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	var receipts []store.Receipt
 	if err == nil {
 		second, receipts, err = a.calls.isSecondCopy(id)
-		err = RetryAfter(err, time.Second)
+		err = retryAfter(err, time.Second)
 	}
 	if second {
 		handle, err = func(any, *banyan.Self) error { return nil }, nil

@@ -272,7 +272,7 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]remi
 		rb.fired = append(rb.fired, firing{reminder: stored[i]})
 	}
 	for _, f := range rb.fired {
-		rb.backOff(f.reminder, rb.setbackOf(cmp.Or(a.sql.rejection(), RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal)))
+		rb.backOff(f.reminder, rb.setbackOf(cmp.Or(a.sql.rejection(), retryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal)))
 	}
 	retries = maps.Clone(rb.retries)
 	maps.DeleteFunc(retries, func(name string, b reminderRetry) bool {

@@ -39,20 +39,54 @@ func Permanent(err error) error {
 	return &directedError{error: err, permanent: true}
 }
 
-// RetryAfter wraps err to request a retry after d, with a minimum of 100 ms. A job, post or reminder that returns
-// the result is retried without counting a failure. RetryAfter returns nil if err is nil.
+// Continue is the result of a job that has made progress and has more to do, such as one that works through a cursor.
+// The job runs again after d, with a minimum of 100 ms, and the attempt does not count as a failure. Pass the job's
+// context, and return the result:
 //
-// Use RetryAfter for polling. The attempt may have taken effect, and any work that the next attempt adds gets new
-// IDs. If the attempt had no effect, use [NotNow] instead.
+//	return place.Continue(ctx, time.Minute)
 //
-// If the handler of a call returns the error, it is also [Temporary], and service.Answer sends d in the
-// Retry-After header.
-func RetryAfter(err error, d time.Duration) error {
+// The next run is new work: its calls, posts and jobs take effect even if they equal those of this run. To run the
+// same work again later, return [NotNow]. [JobID] stays the same in both cases.
+//
+// A result that is joined with another error is a failure, and the same work runs again. Outside a job, Continue
+// returns a [Permanent] error.
+func Continue(ctx context.Context, d time.Duration) error {
+	if j := runningJobOf(ctx); j == nil || j.execution == nil || j.execution.t.d.job.runsSteps {
+		return Permanent(errors.New("place.Continue needs the context of a job: return place.NotNow to run this work " +
+			"again, or add new work"))
+	}
+	return continuation(max(d, retry.FirstPause))
+}
+
+// continuation is the result of Continue: the time until the next run.
+type continuation time.Duration
+
+func (continuation) Error() string { return "the job continues" }
+
+// continuationOf reports whether err is a result of Continue, and has no other cause.
+func continuationOf(err error) (time.Duration, bool) {
+	for {
+		if after, ok := err.(continuation); ok {
+			return time.Duration(after), true
+		}
+		causes := failure.Wrapped(err)
+		if len(causes) != 1 {
+			return 0, false
+		}
+		err = causes[0]
+	}
+}
+
+// retryAfter is NotNow for a delay of Banyan's own, during which the work is not listed as waiting.
+func retryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
 	}
 	return &directedError{error: err, after: max(d, retry.FirstPause)}
 }
+
+// RetryAfter is retryAfter for the job of a workflow.
+func (internals) RetryAfter(err error, d time.Duration) error { return retryAfter(err, d) }
 
 // NotNow wraps err to report that an attempt had no effect, for example because a provider responded with HTTP
 // 429. The job, workflow step, post or reminder is retried after d, with a minimum of 100 ms. It keeps its IDs,
@@ -64,7 +98,8 @@ func RetryAfter(err error, d time.Duration) error {
 // or if the attempt has added a post or a job. A step that passes on a NotNow error from a process that it called
 // is also in doubt.
 //
-// Returned by the handler of a call or by a consumer, NotNow acts like [RetryAfter].
+// If the handler of a call returns the error, it is also [Temporary], and service.Answer sends d in the Retry-After
+// header. A job that has made progress, and whose next run is to do more, returns [Continue] instead.
 func NotNow(err error, d time.Duration) error {
 	if err == nil {
 		return nil

@@ -35,7 +35,7 @@ type Problem struct {
 //
 // Only the program's own errors are shown to the client. Otherwise the body has a fixed phrase, and the error is
 // logged. A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
-// or the delay of [place.RetryAfter].
+// or the delay of [place.NotNow].
 //
 // Prefer [Handle]. Use Answer in a handler that needs w, for example to set a header, and call it last:
 //

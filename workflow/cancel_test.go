@@ -189,7 +189,7 @@ func TestCancelAndRetryOfLargeRun(t *testing.T) {
 		if fixed.Load() {
 			return true, nil
 		}
-		return false, place.RetryAfter(errBroke, time.Hour)
+		return false, place.NotNow(errBroke, time.Hour)
 	}
 	undo := workflow.Undo(func(context.Context, []byte, bool) error { undone.Add(1); return nil })
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {

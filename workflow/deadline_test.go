@@ -53,7 +53,7 @@ func TestDeadlineEndsAStep(t *testing.T) {
 		inDoubt bool
 	}{
 		"offline":   {&door{err: registry.ErrOffline}, true},
-		"polls":     {&door{err: place.RetryAfter(errors.New("pending"), time.Hour)}, true},
+		"polls":     {&door{err: place.NotNow(errors.New("pending"), time.Hour)}, true},
 		"throttled": {&door{err: place.NotNow(errors.New("429"), time.Hour)}, false},
 		"fails":     {&door{err: errors.New("jammed")}, false},
 		"hangs":     {&door{}, true},

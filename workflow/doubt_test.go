@@ -111,7 +111,7 @@ func TestCodeAndJournalDisagreeAboutUndo(t *testing.T) {
 
 // A deploy removes a step whose attempt has timed out, and the run then fails.
 func TestRemovedStepInDoubtParks(t *testing.T) {
-	pending := func(context.Context, int) (int, error) { return 0, place.RetryAfter(errBroke, time.Hour) }
+	pending := func(context.Context, int) (int, error) { return 0, place.NotNow(errBroke, time.Hour) }
 	undo := workflow.Undo(func(context.Context, int, int) error { return nil })
 	before := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return workflow.Step(r, "pay", pending, 0, undo) })
 	after := workflow.Define("flow", func(*workflow.Run, int) (int, error) { return 0, errBroke })
@@ -181,7 +181,7 @@ func TestDoubtMattersToOtherUndos(t *testing.T) {
 
 func TestRenamedStepInDoubtParks(t *testing.T) {
 	var w world
-	pending := func(context.Context, string) (string, error) { return "", place.RetryAfter(errBroke, time.Hour) }
+	pending := func(context.Context, string) (string, error) { return "", place.NotNow(errBroke, time.Hour) }
 	before := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) {
 		return workflow.Step(r, "pay", pending, "pay", workflow.Undo(w.undo))
 	})

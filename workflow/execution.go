@@ -69,8 +69,8 @@ const jobRetry = time.Second
 func (d *definition) execute(ctx context.Context, t ticket) error {
 	s, err := banyan.Call(ctx, runs.Of(t.Key), load{Ticket: t})
 	if err != nil {
-		// An unreachable entity is not a failure of the run. RetryAfter uses up none of the attempts of the job.
-		return place.RetryAfter(err, jobRetry)
+		// An unreachable entity is not a failure of the run. The delay uses up none of the attempts of the job.
+		return placeHooks.RetryAfter(err, jobRetry)
 	}
 	if !s.Valid { // the run no longer expects this job
 		return nil
@@ -130,20 +130,20 @@ func (x *execution) end(complete commit) error {
 	if errors.Is(err, place.ErrStateTooLarge) { // a repeat of the job would get no further
 		err = x.journal.park("the progress of the run cannot be stored, because too much has changed at once: " +
 			"use fewer parallel steps, or smaller values (see docs/large-values.md)")
-		return place.RetryAfter(err, jobRetry)
+		return placeHooks.RetryAfter(err, jobRetry)
 	}
 	if err != nil {
-		return place.RetryAfter(err, jobRetry)
+		return placeHooks.RetryAfter(err, jobRetry)
 	}
 	switch {
 	case h.retry != nil:
-		return place.RetryAfter(h.retry, jobRetry)
+		return placeHooks.RetryAfter(h.retry, jobRetry)
 	case h.problem != "": // the run is parked, so this job is done
 		return nil
 	case h.yielded:
 		return placehook.ErrYield
 	case h.next != nil:
-		return place.RetryAfter(x.journal.restart(h.next), jobRetry) // nil if the restart succeeds
+		return placeHooks.RetryAfter(x.journal.restart(h.next), jobRetry) // nil if the restart succeeds
 	}
 	return nil
 }

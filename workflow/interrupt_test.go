@@ -128,7 +128,7 @@ func TestCanceledInterruptibleStepIsNotRetried(t *testing.T) {
 		}
 		work := func(ctx context.Context, t task) (bool, error) {
 			if fail {
-				return false, place.RetryAfter(errors.New("pending"), time.Hour)
+				return false, place.NotNow(errors.New("pending"), time.Hour)
 			}
 			return m.work(ctx, t)
 		}

@@ -32,7 +32,7 @@ func TestStoredDeadlinesExpire(t *testing.T) {
 	needs.Time(t)
 	deadlines := map[string]time.Duration{"expired": 10 * time.Second, "waiting": 2 * time.Minute}
 	// No attempt follows the restore, so the error can come only from the sample.
-	open := func(context.Context, int) (bool, error) { return false, place.RetryAfter(errJammed, 24*time.Hour) }
+	open := func(context.Context, int) (bool, error) { return false, place.NotNow(errJammed, 24*time.Hour) }
 	flow := workflow.Define("deadlines", func(r *workflow.Run, id string) (expiry, error) {
 		_, failure := workflow.Step(r, "open", open, 0, workflow.Deadline(deadlines[id]))
 		// The backup comes before the end of the run, so the step's error is read again.

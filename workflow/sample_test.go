@@ -30,7 +30,7 @@ func sampleFlow(w *world, restored bool) *workflow.Workflow[string, int] {
 	// throttled fails before the backup, and leaves its id in the stored error.
 	throttled := func(ctx context.Context, run string) (int, error) {
 		if !restored {
-			return 0, place.RetryAfter(errors.New(workflow.StepID(ctx)), 30*time.Second)
+			return 0, place.NotNow(errors.New(workflow.StepID(ctx)), 30*time.Second)
 		}
 		info, err := workflow.Ref{Workflow: "sample", ID: run}.Get(ctx)
 		if err == nil && info.Steps[len(info.Steps)-1].Error != workflow.StepID(ctx) {

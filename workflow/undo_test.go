@@ -29,7 +29,7 @@ func (p *provider) charge(ctx context.Context, how string) (string, error) {
 	case "permanent":
 		return "", place.Permanent(errBroke)
 	case "pending":
-		return "", place.RetryAfter(errBroke, time.Hour)
+		return "", place.NotNow(errBroke, time.Hour)
 	case "timeout":
 		<-ctx.Done()
 		return "", ctx.Err()

@@ -255,7 +255,7 @@ func TestRetries(t *testing.T) {
 		case how == "declined":
 			return "", place.Permanent(errBroke)
 		case how == "throttled":
-			return "", place.RetryAfter(errBroke, time.Hour)
+			return "", place.NotNow(errBroke, time.Hour)
 		case how == "hangs":
 			<-ctx.Done()
 			return "", io.EOF

@@ -88,7 +88,7 @@ func (m Settle) Cast(t *Tenant, self *banyan.Self) error {
 var audits = place.Jobs("audit", func(ctx context.Context, request string) error {
 	tokens, err := service.Use[Model](ctx).Usage(ctx, request)
 	if errors.Is(err, errStreaming) {
-		return place.RetryAfter(err, auditAfter)
+		return place.NotNow(err, auditAfter)
 	}
 	if err != nil {
 		return err

@@ -187,7 +187,7 @@ func (a *Attempt) repeatedEffect(s retry.Setback) string {
 	case s.Full && !a.limited: // work that fills a queue adds something else in each attempt if it keeps a cursor
 		return ""
 	case a.refused, slices.ContainsFunc(a.added, replaces), a.limited && len(a.added) > 0 && a.hasPending():
-		return "has added work that differs from that of an earlier one; to resume from a cursor, return place.RetryAfter"
+		return "has added work that differs from that of an earlier one; to resume from a cursor, return place.Continue"
 	case a.overflowed:
 		return fmt.Sprintf("has added more than %d posts, jobs and signals", MaxEntries)
 	case a.transacted:

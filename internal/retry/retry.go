@@ -60,7 +60,7 @@ type Setback struct {
 	After time.Duration
 	// Pause is the least time until the next attempt after a failure.
 	Pause time.Duration
-	// Asked says that After is from the work's own RetryAfter or NotNow, and not from an error that it has passed on.
+	// Asked says that After is from the work's own Continue or NotNow, and not from an error that it has passed on.
 	Asked bool
 	// Blocked says that the work waits for something that may take days: a full queue, an index, or with OtherBuild a
 	// deploy. After is set.

@@ -4,6 +4,6 @@ package turn
 
 import "errors"
 
-// ErrRetryAfter matches the errors of place.RetryAfter. The runtime wraps such an answer in a banyan.NestedError, so
+// ErrRetryAfter matches the errors of place.NotNow. The runtime wraps such an answer in a banyan.NestedError, so
 // that a caller that passes it on is not taken for its author.
 var ErrRetryAfter = errors.New("retry after a delay")

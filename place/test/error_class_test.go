@@ -65,8 +65,8 @@ func TestClassTravelsAsData(t *testing.T) {
 		{fmt.Errorf("read: %w", syscall.ECONNRESET), place.ErrorClass{Temporary: true}, unavailable},
 		{fmt.Errorf("charge: %v", refused), place.ErrorClass{Temporary: true}, unavailable},
 		{place.Permanent(quoted("EOF")), place.ErrorClass{Permanent: true}, refusal},
-		{place.RetryAfter(quoted("x"), time.Minute), place.ErrorClass{Temporary: true, RetryAfter: time.Minute}, response{503, "", "60"}},
-		{place.RetryAfter(errRateLimit, 1500*time.Millisecond), place.ErrorClass{Temporary: true, RetryAfter: 1500 * time.Millisecond},
+		{place.NotNow(quoted("x"), time.Minute), place.ErrorClass{Temporary: true, RetryAfter: time.Minute}, response{503, "", "60"}},
+		{place.NotNow(errRateLimit, 1500*time.Millisecond), place.ErrorClass{Temporary: true, RetryAfter: 1500 * time.Millisecond},
 			response{429, "test_rate_limit", "2"}},
 		{fmt.Errorf("a: %w", place.ErrOutboxFull), place.ErrorClass{Temporary: true, RetryAfter: time.Second},
 			response{503, "place.outbox_full", "1"}},
@@ -155,7 +155,7 @@ func TestJoinedErrorsOfOtherNodes(t *testing.T) {
 		return decoded
 	}
 	plain := errors.New("plain")
-	errs := []error{plain, place.Temporary(plain), place.Permanent(plain), place.RetryAfter(plain, time.Hour),
+	errs := []error{plain, place.Temporary(plain), place.Permanent(plain), place.NotNow(plain, time.Hour),
 		fmt.Errorf("call: %w", context.DeadlineExceeded), place.Temporary(errBadCoupon)}
 	for i, a := range errs {
 		for j, b := range errs {

@@ -29,7 +29,7 @@ func TestBackupHasErrorCode(t *testing.T) {
 	needs.Time(t)
 	failures := make(chan error, 1)
 	refund := place.Jobs("refund",
-		func(context.Context, string) error { return place.RetryAfter(errTillEmpty, 24*time.Hour) },
+		func(context.Context, string) error { return place.NotNow(errTillEmpty, 24*time.Hour) },
 		place.Deadline(2*time.Minute),
 		place.OnFailure(func(_ string, err error) creditCent {
 			failures <- err

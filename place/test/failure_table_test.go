@@ -119,11 +119,10 @@ func turnOfCase(ctx context.Context, callee *place.Kind[*fund], fc *failureCase,
 }
 
 var errorLayers = map[string]func(error) error{
-	"place.Temporary":  place.Temporary,
-	"place.Permanent":  place.Permanent,
-	"place.RetryAfter": func(err error) error { return place.RetryAfter(err, time.Minute) },
-	"place.NotNow":     func(err error) error { return place.NotNow(err, time.Minute) },
-	"service.Error":    func(err error) error { return fmt.Errorf("%w: %w", errBadCoupon, err) },
+	"place.Temporary": place.Temporary,
+	"place.Permanent": place.Permanent,
+	"place.NotNow":    func(err error) error { return place.NotNow(err, time.Minute) },
+	"service.Error":   func(err error) error { return fmt.Errorf("%w: %w", errBadCoupon, err) },
 }
 
 // failureCases has each cause within up to two different layers.

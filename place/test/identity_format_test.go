@@ -50,7 +50,7 @@ func (boothSettle) Cast(_ *booth, self *banyan.Self) error {
 		return errors.New(err.Error())
 	}
 	if len(boothTurns.all()) == 3 {
-		return place.RetryAfter(errors.New("later"), time.Minute)
+		return place.NotNow(errors.New("later"), time.Minute)
 	}
 	return nil
 }

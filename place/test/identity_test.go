@@ -97,7 +97,7 @@ func TestRoundsOfJobAddTheirOwnWork(t *testing.T) {
 		if err := errors.Join(child.Enqueue(ctx, "tick"), flow.Start(ctx, "a", 0)); err != nil || rounds.Add(1) == 3 {
 			return err
 		}
-		return place.RetryAfter(errors.New("again"), 5*time.Second)
+		return place.Continue(ctx, 5*time.Second)
 	})
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, poll.Enqueue(c.On(0), 1))
@@ -117,7 +117,7 @@ func TestIdlePollsKeepIDs(t *testing.T) {
 		case 1:
 			return errors.Join(child.Enqueue(ctx, "pay"), errors.New("failed"))
 		case 2, 3:
-			return place.RetryAfter(errors.New("not ready"), time.Second)
+			return place.Continue(ctx, time.Second)
 		}
 		return child.Enqueue(ctx, "pay")
 	})
@@ -286,7 +286,7 @@ func TestFailuresAndDelaysSurviveRestart(t *testing.T) {
 			add(c, func(_ *fund, self *banyan.Self) error {
 				ran.add(place.Attempt(self))
 				if len(ran.all()) == 3 {
-					return place.RetryAfter(errors.New("later"), time.Minute)
+					return place.NotNow(errors.New("later"), time.Minute)
 				}
 				return errors.New("failed")
 			})

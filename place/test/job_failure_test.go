@@ -69,6 +69,7 @@ func (r *failureReports) expect(t *testing.T, job, facts string) (at time.Time) 
 
 func TestOnFailureGetsTheRealError(t *testing.T) {
 	declined := place.Permanent(fmt.Errorf("bank: %w", errCardDeclined))
+	continues := errors.New("stands for the result of Continue")
 	cases := map[string]struct {
 		errs []error
 		want string
@@ -82,7 +83,7 @@ func TestOnFailureGetsTheRealError(t *testing.T) {
 		"throttled":      {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
 		"not cleared":    {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
 		"not hidden":     {[]error{place.NotNow(context.DeadlineExceeded, time.Second), declined}, "declined maybe"},
-		"polled":         {[]error{place.RetryAfter(errors.New("pending"), time.Second), declined}, "declined maybe"},
+		"polled":         {[]error{continues, declined}, "declined maybe"},
 		"waited":         {[]error{registry.ErrOffline, declined}, "declined maybe"},
 		"slow":           {[]error{nil, declined}, "declined maybe"},
 		"large":          {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, ""},
@@ -101,6 +102,9 @@ func TestOnFailureGetsTheRealError(t *testing.T) {
 		if err == nil { // it hides its timeout
 			<-ctx.Done()
 			return errors.New("no answer")
+		}
+		if err == continues {
+			return place.Continue(ctx, time.Second)
 		}
 		return err
 	}
@@ -167,7 +171,7 @@ func TestDeadlineEndsAJobWhateverItWaitsFor(t *testing.T) {
 	}{
 		{declare("offline", returns(registry.ErrOffline)), 0, "late maybe"},
 		{declare("throttled", returns(place.NotNow(errRateLimit, time.Hour))), 0, "late"},
-		{declare("polls", returns(place.RetryAfter(errors.New("pending"), time.Hour))), 0, "late maybe"},
+		{declare("polls", func(ctx context.Context) error { return place.Continue(ctx, time.Hour) }), 0, "late maybe"},
 		{declare("fails", returns(errors.New("no"))), 0, "late"},
 		{declare("hangs", hangs), 0, "late maybe"},
 		{declare("paused", returns(nil)), 0, "late"},

@@ -74,7 +74,7 @@ func allDeadLetters(t *testing.T, c *servicetest.Cluster) (list []place.DeadLett
 }
 
 func TestWaitingDoesNotMultiplyEffects(t *testing.T) {
-	later := newPostedTurn(func(*fund, *banyan.Self) error { return place.RetryAfter(errors.New("busy"), time.Minute) })
+	later := newPostedTurn(func(*fund, *banyan.Self) error { return place.NotNow(errors.New("busy"), time.Minute) })
 	waits := map[string]func(context.Context) error{
 		"offline": func(context.Context) error { return registry.ErrOffline },
 		"full":    func(context.Context) error { return place.ErrOutboxFull },

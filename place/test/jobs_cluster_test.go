@@ -336,7 +336,7 @@ func TestPostBacklogKeepsOrder(t *testing.T) {
 		for i := range 150 {
 			m := newPostedTurn(func(*fund, *banyan.Self) error {
 				if stuck.Load() {
-					return place.RetryAfter(errors.New("later"), time.Second)
+					return place.NotNow(errors.New("later"), time.Second)
 				}
 				got.add(i)
 				return nil

@@ -101,7 +101,7 @@ func TestCancelStopsRetries(t *testing.T) {
 	var ran events
 	job := place.Jobs("retried", func(ctx context.Context, _ int) error {
 		ran.add(place.Attempt(ctx))
-		return place.RetryAfter(errors.New("later"), 10*time.Second)
+		return place.NotNow(errors.New("later"), 10*time.Second)
 	}, place.MaxAttempts(1))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		inTurn(t, c, reserve, func(self *banyan.Self) error { return job.Add(self, 1, place.Named("n")) })
@@ -134,7 +134,7 @@ func TestOneRetryPolicy(t *testing.T) {
 				case 1:
 					return errors.New("[banyan:retry -1] is only text")
 				case 2:
-					return place.RetryAfter(errors.New("later"), 30*time.Second)
+					return place.NotNow(errors.New("later"), 30*time.Second)
 				case 3:
 					return fmt.Errorf("card: %w", place.Permanent(errors.New("declined")))
 				}

@@ -179,7 +179,7 @@ func TestConsumerThatHasWaitedGetsThePresentContent(t *testing.T) {
 	consumer := rooms.log.Consume("sink", func(ctx context.Context, batch []place.Logged[string]) error {
 		if down.Load() {
 			refusals.Add(1)
-			return place.RetryAfter(errors.New("maintenance"), 3*time.Hour)
+			return place.NotNow(errors.New("maintenance"), 3*time.Hour)
 		}
 		return sink.load(ctx, batch)
 	})

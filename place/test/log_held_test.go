@@ -16,7 +16,7 @@ import (
 func TestEachDelayOfAnEntryHoldsUpOnlyItsKey(t *testing.T) {
 	const delay = 10 * time.Second
 	var got events
-	answers := map[string]error{"slow": place.RetryAfter(errDeclined, delay)}
+	answers := map[string]error{"slow": place.NotNow(errDeclined, delay)}
 	log := place.Log[int]("readings")
 	devices := place.Entities("device", zeroState[fund], place.Transactional(), place.Shards(1), log)
 	forward := log.Consume("forward", func(ctx context.Context, batch []place.Logged[int]) error {

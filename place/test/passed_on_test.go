@@ -5,6 +5,7 @@ package place_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,7 +16,7 @@ import (
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
-var errSlowDown = place.RetryAfter(errors.New("slow down"), time.Second)
+var errSlowDown = place.NotNow(errors.New("slow down"), time.Second)
 
 func init() { banyan.RegisterError("test_slow_down", errSlowDown) }
 
@@ -45,10 +46,12 @@ func TestPassedOnRetryAfterKeepsIDs(t *testing.T) {
 				source func(context.Context) error
 				ids    int
 			}{
-				"passed on":  {callee(place.RetryAfter(errDeclined, time.Second)), 1},
+				"passed on":  {callee(place.NotNow(errDeclined, time.Second)), 1},
 				"registered": {callee(errSlowDown), 1},
-				"own":        {func(context.Context) error { return errSlowDown }, 3},
-				"own around": {func(ctx context.Context) error { return place.RetryAfter(callee(errSlowDown)(ctx), 1) }, 3},
+				"own":        {func(context.Context) error { return errSlowDown }, 1},
+				"own around": {func(ctx context.Context) error { return place.NotNow(callee(errSlowDown)(ctx), 1) }, 1},
+				"continued":  {func(ctx context.Context) error { return fmt.Errorf("a: %w", place.Continue(ctx, 0)) }, 3},
+				"joined":     {func(ctx context.Context) error { return errors.Join(place.Continue(ctx, 0), errSlowDown) }, 1},
 			} {
 				source = want.source
 				before := len(ids.all())
@@ -64,7 +67,7 @@ func TestPassedOnRetryAfterKeepsIDs(t *testing.T) {
 
 func TestPassedOnErrorHoldsOneKeyOfConsumer(t *testing.T) {
 	var got events
-	answers := map[string]error{"full": place.ErrOutboxFull, "slow": place.RetryAfter(errDeclined, time.Hour)}
+	answers := map[string]error{"full": place.ErrOutboxFull, "slow": place.NotNow(errDeclined, time.Hour)}
 	log := place.Log[int]("readings")
 	devices := place.Entities("device", zeroState[fund], place.Transactional(), place.Shards(1), log)
 	forward := log.Consume("forward", func(ctx context.Context, batch []place.Logged[int]) error {

@@ -33,7 +33,7 @@ func (m slowCredit) Cast(f *fund, _ *banyan.Self) error {
 	if m.Permanent {
 		return place.Permanent(errors.New("declined"))
 	}
-	return place.RetryAfter(errors.New("throttled"), slowCreditPause)
+	return place.NotNow(errors.New("throttled"), slowCreditPause)
 }
 
 func init() { banyan.RegisterCast[slowCredit]("%fund_slow_credit") }
@@ -80,7 +80,7 @@ func TestLatePermanentErrorOfAPostIsRetried(t *testing.T) {
 type pollLater struct{}
 
 func (pollLater) Cast(*fund, *banyan.Self) error {
-	return place.RetryAfter(errors.New("not ready"), time.Hour)
+	return place.NotNow(errors.New("not ready"), time.Hour)
 }
 
 func init() { place.RegisterReminder[pollLater]("%poll_later") }

@@ -39,7 +39,7 @@ func TestVoidPostDoesNotHoldUpLaterOnes(t *testing.T) {
 				c.Move(movableSenders, "ann", 0)
 				pauses := newPostedTurn(func(*fund, *banyan.Self) error {
 					<-time.After(test.takes)
-					return place.RetryAfter(errors.New("not ready"), time.Hour)
+					return place.NotNow(errors.New("not ready"), time.Hour)
 				})
 				inTurn(t, c, movableSenders.Of("ann"), func(self *banyan.Self) error {
 					return place.Post(self, funds.Of("bob"), pauses, place.Named("n"))
@@ -64,7 +64,7 @@ func TestRepeatedDelayOfAWaitingPostSurvivesAMove(t *testing.T) {
 		var runs atomic.Int32
 		waits := newPostedTurn(func(*fund, *banyan.Self) error {
 			runs.Add(1)
-			return place.RetryAfter(registry.ErrOffline, pause)
+			return place.NotNow(registry.ErrOffline, pause)
 		})
 		inTurn(t, c, movableSenders.Of("ann"), func(self *banyan.Self) error { return place.Post(self, funds.Of("bob"), waits) })
 		for runs.Load() < 2 {

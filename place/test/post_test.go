@@ -294,7 +294,7 @@ func (m postponed) Cast(*fund, *banyan.Self) error {
 		return place.ErrOutboxFull
 	}
 	postponements[1][m.ID].Add(1)
-	return place.RetryAfter(errors.New("not yet"), time.Second)
+	return place.NotNow(errors.New("not yet"), time.Second)
 }
 
 func init() { banyan.RegisterCast[postponed]("%fund_postponed") }

@@ -39,7 +39,7 @@ func TestPoisonReminderAmongOthers(t *testing.T) {
 				case other == "kills too" && len(ran.all())%2 == 0 && len(ran.all()) <= 8: // so that the two take turns
 					return kill(f, self)
 				}
-				return place.RetryAfter(errNotYet, 2*time.Second)
+				return place.NotNow(errNotYet, 2*time.Second)
 			})
 			servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 				victims = make(chan banyan.Atom, 100)

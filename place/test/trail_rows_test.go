@@ -154,7 +154,7 @@ func TestWorkThatEndsWithoutSuccessLeavesNoTrail(t *testing.T) {
 					if err := depositOne(self); err != nil || tc.failure != nil {
 						return errors.Join(err, tc.failure)
 					}
-					return place.RetryAfter(errDeclined, time.Minute)
+					return place.NotNow(errDeclined, time.Minute)
 				})
 				servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 					inTurn(t, c, sender, func(self *banyan.Self) error { return turnStarters{}.start(self, work, name, m) })
@@ -236,7 +236,7 @@ func TestFailedRunsWithoutCallsRenewTrail(t *testing.T) {
 		var runs atomic.Int32
 		s := newTurnStarters()
 		m := newPostedTurn(func(_ *fund, self *banyan.Self) error {
-			later := place.RetryAfter(errDeclined, 100*time.Second)
+			later := place.NotNow(errDeclined, 100*time.Second)
 			switch run := runs.Add(1); {
 			case run == 1:
 				return errors.Join(depositOne(self), later)

@@ -131,7 +131,7 @@ func TestRetriesRenewTheirReceipts(t *testing.T) {
 			return err
 		}
 		if !fixed.Load() {
-			return place.RetryAfter(errDeclined, 100*time.Second)
+			return place.NotNow(errDeclined, 100*time.Second)
 		}
 		_, err := banyan.Call(ctx, funds.Of(kind), deposit{Cents: 1}, place.Once("a new call of old work"))
 		return err
@@ -173,7 +173,7 @@ func TestRefusedRepeatRenewsTheReceipt(t *testing.T) {
 	})
 	post := newPostedTurn(func(_ *fund, self *banyan.Self) error {
 		_, err := banyan.Call(self, funds.Of("reader"), read)
-		return place.RetryAfter(errors.Join(err, errDeclined), 100*time.Second)
+		return place.NotNow(errors.Join(err, errDeclined), 100*time.Second)
 	})
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		lowerLimits(c, 1, placehook.Limits{Retention: 2 * time.Minute})
@@ -260,7 +260,7 @@ func TestEffectsBelowSharedKeyOutlastIt(t *testing.T) {
 	m := handle[fund]{newPostedTurn(func(_ *fund, self *banyan.Self) error {
 		err := errors.Join(funds.Delete(self, "b"), place.Post(self.Context(), funds.Of("b"), credit{Cents: 1}))
 		if err == nil && runs.Add(1) == 1 {
-			return place.RetryAfter(errDeclined, 10*time.Minute)
+			return place.NotNow(errDeclined, 10*time.Minute)
 		}
 		return err
 	}).ID}

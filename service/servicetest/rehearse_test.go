@@ -130,7 +130,7 @@ func TestRehearseFindsProblems(t *testing.T) {
 		"state":      {[]any{leasesOf[struct{ Rent []string }]()}, nil, []string{`state of "lease" is not usable`, `key "ann"`}},
 		"undeclared": {nil, nil, []string{`2x reminder "%lease_notice" needs "lease"`, `1x job "lease-letter" needs`}},
 		"panic":      {parts, on("reminder", func() error { panic("no rent") }), []string{"no rent", "lease:ann", "2027-03-01"}},
-		"overdue": {parts, on("job", func() error { return place.RetryAfter(io.EOF, 20*fullDay) }),
+		"overdue": {parts, on("job", func() error { return place.NotNow(io.EOF, 20*fullDay) }),
 			[]string{`1x job "lease-letter" is overdue`, "2 of 4 stored"}},
 		"network": {parts, on("job", func() error {
 			_, dnsErr := net.DefaultResolver.LookupIPAddr(context.Background(), "mail.invalid")

@@ -161,7 +161,7 @@ func TestTxDoesNotStartDeletedRunAgain(t *testing.T) {
 		m := handle(t, "restart", func(_ *Order, self *banyan.Self) error {
 			w.expect(w.conflicting(self.Context(), func(ctx context.Context) error { return w.sum.Start(ctx, "a", 0) }), nil)
 			if !failed.Swap(true) {
-				return place.RetryAfter(errDeclined, time.Minute)
+				return place.NotNow(errDeclined, time.Minute)
 			}
 			return nil
 		})

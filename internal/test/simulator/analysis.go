@@ -213,7 +213,7 @@ func (a *analysis) mayRepeat(t token) bool {
 	return a.forsaken(op)
 }
 
-func endsRound(e *effect) bool { return e.by.ownRetryAfter() }
+func endsRound(e *effect) bool { return e.by.continues() }
 
 func (a *analysis) hasLetter(op *Op) bool {
 	for _, l := range a.deadLetters {

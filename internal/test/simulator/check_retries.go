@@ -32,7 +32,7 @@ func (a *analysis) checkRetries() {
 			if e.role != jobRole || !e.failed() || e.canceled || e.outcome == Hang {
 				continue
 			}
-			if place.Classify(e.err).RetryAfter == 0 { // a stored reply may have it
+			if place.Classify(e.err).RetryAfter == 0 && !e.continues() { // a stored reply may have it
 				failures++
 			}
 			if (e.directive == Permanent || limited && failures >= limit.N) && len(a.lettersOf(t)) == 0 {
@@ -52,7 +52,7 @@ func (a *analysis) checkWait(e, next *execution) {
 	if !e.waits() || e.canceled || next.period.from < e.period.to {
 		return
 	}
-	if e.mayNotWait && !e.ownRetryAfter() {
+	if e.mayNotWait && !e.continues() {
 		a.checkCountedWait(e, next)
 		return
 	}

@@ -110,7 +110,7 @@ func (a *analysis) mostCopies(first *effect) (n int) {
 				}
 			}
 		}
-		if attempt.ownRetryAfter() || attempt.err != nil && strings.Contains(attempt.err.Error(), diverged) {
+		if attempt.continues() || attempt.err != nil && strings.Contains(attempt.err.Error(), diverged) {
 			remembered = nil
 		}
 	}
@@ -127,7 +127,7 @@ func (a *analysis) isSingle(t token) bool {
 
 // storesItsWait reports whether an attempt has ended in a wait, and nothing can have kept that from being stored.
 func (a *analysis) storesItsWait(e *execution) bool {
-	return e.waits() && !e.ownRetryAfter() && !e.contextEnded && a.onlyBuildsDiffer(e.period.from, e.period.to+recovery)
+	return e.waits() && !e.continues() && !e.contextEnded && a.onlyBuildsDiffer(e.period.from, e.period.to+recovery)
 }
 
 // checkCountedWait checks that an attempt whose transaction has added work has used up an attempt.

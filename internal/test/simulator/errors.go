@@ -27,7 +27,7 @@ var (
 
 // meaning is what the error of an execution asks for.
 type meaning struct {
-	// directive is the outermost of RetryAfter, NotNow and Permanent, or Offline, or "".
+	// directive is the outermost of Progress, NotNow and Permanent, or Offline, or "".
 	// own is false if it comes from a callee.
 	directive Outcome
 	own       bool
@@ -35,17 +35,15 @@ type meaning struct {
 	doubt bool
 }
 
-func (m meaning) ownRetryAfter() bool { return m.own && m.directive == RetryAfter }
+func (m meaning) continues() bool { return m.own && m.directive == Progress }
 
 // delays reports whether the next attempt must wait for retryDelay.
-func (m meaning) delays() bool { return m.directive == RetryAfter || m.directive == NotNow }
+func (m meaning) delays() bool { return m.directive == Progress || m.directive == NotNow }
 
 func mark(err error, with Outcome) error {
 	switch with {
 	case Temporary:
 		return place.Temporary(err)
-	case RetryAfter:
-		return place.RetryAfter(err, retryDelay.std())
 	case NotNow:
 		return place.NotNow(err, retryDelay.std())
 	case Permanent:
@@ -54,15 +52,32 @@ func mark(err error, with Outcome) error {
 	return err
 }
 
-func isDirective(mark Outcome) bool { return mark == RetryAfter || mark == NotNow || mark == Permanent }
+func isDirective(mark Outcome) bool { return mark == Progress || mark == NotNow || mark == Permanent }
 
-func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == RetryAfter }
+func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == Progress }
 
 // isChain reports whether chainOf builds the error of an outcome.
 func isChain(o Outcome) bool { return o == Unmarked || slices.Contains(allMarks, o) }
 
-// marks returns those of the error of chainOf, the outermost first.
-func (e *execution) marks() []Outcome { return append([]Outcome{e.outcome}, e.op.Marks...) }
+// marks returns those of the error of chainOf, the outermost first. Only a job can continue, and only as its whole
+// result. Any other Progress stands for NotNow.
+func (e *execution) marks() []Outcome {
+	if e.outcome == Progress && e.role == jobRole {
+		return []Outcome{Progress}
+	}
+	marks := append([]Outcome{e.outcome}, e.op.Marks...)
+	for i, mark := range marks {
+		marks[i] = asMark(mark)
+	}
+	return marks
+}
+
+func asMark(o Outcome) Outcome {
+	if o == Progress {
+		return NotNow
+	}
+	return o
+}
 
 // meaningOfChain returns the meaning of the error of chainOf.
 func (e *execution) meaningOfChain() meaning {
@@ -91,11 +106,14 @@ func (w *world) offline(e *execution) error {
 }
 
 // chainOf returns the error for an outcome that is a mark, or Unmarked.
-func (w *world) chainOf(e *execution) error {
+func (w *world) chainOf(ctx context.Context, e *execution) error {
 	op, marks, m := e.op, e.marks(), e.meaningOfChain()
 	refuses := op.Do == Call && e.outcome == Permanent && !slices.Contains(marks, Temporary)
 	m.doubt = m.doubt && !refuses
 	w.locked(func() { e.meaning = m })
+	if m.continues() {
+		return fmt.Errorf("%s progress: %w", scripted, place.Continue(ctx, retryDelay.std()))
+	}
 	if refuses {
 		return place.Permanent(errRefused) // it is stored, so callers must know it as final
 	}
@@ -139,16 +157,17 @@ func (a actor) passOn(op *Op, t token, cause error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m := w.meaningOfCall(t, cause)
-	wraps := op.Wrap != "" && !w.fixed && !isTooOld(cause) && !isNotUnderstood(cause)
+	wrap := asMark(op.Wrap)
+	wraps := wrap != "" && !w.fixed && !isTooOld(cause) && !isNotUnderstood(cause)
 	rejected := undelivered(cause) || isNotUnderstood(cause) || errors.Is(cause, place.ErrOutboxFull)
-	if rejected && !(wraps && op.Wrap == NotNow) {
+	if rejected && !(wraps && wrap == NotNow) {
 		m.doubt = true
 	}
 	if wraps {
-		err = mark(err, op.Wrap)
-		m.doubt = m.doubt || leavesDoubt(op.Wrap)
-		if isDirective(op.Wrap) {
-			m.directive = op.Wrap
+		err = mark(err, wrap)
+		m.doubt = m.doubt || leavesDoubt(wrap)
+		if isDirective(wrap) {
+			m.directive = wrap
 			m.own = true
 		}
 	}

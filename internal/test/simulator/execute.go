@@ -19,7 +19,7 @@ const (
 	stall = 500 * millisecond
 	// mostDeaths is the number after which docs/failures.md gives work up. A move or another fault may hide a few.
 	mostDeaths, hiddenDeaths = 5, 2
-	// retryDelay is that of the outcome RetryAfter.
+	// retryDelay is that of the outcome Progress.
 	retryDelay = 3 * second
 	// shortHang is how long a job ignores its context if its type has a limit, which it counts against meanwhile.
 	shortHang = 15 * second
@@ -150,8 +150,8 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	switch e.outcome {
 	case Refusal:
 		return errRefused
-	case Temporary, RetryAfter, NotNow, Permanent, Unmarked:
-		return w.chainOf(e)
+	case Temporary, Progress, NotNow, Permanent, Unmarked:
+		return w.chainOf(ctx, e)
 	case Offline:
 		return w.offline(e)
 	case Panic:

@@ -52,7 +52,7 @@ func (g *generator) addChains() {
 			g.flag(op, Network, 3)
 			g.flag(op, Joined, 3)
 			for len(op.Marks) < 2 && g.sometimes("stacked marks", 2) {
-				op.Marks = append(op.Marks, pick(g, Temporary, RetryAfter, Permanent))
+				op.Marks = append(op.Marks, pick(g, Temporary, Progress, Permanent))
 			}
 		}
 		cause := p.causeOf(op)
@@ -63,7 +63,7 @@ func (g *generator) addChains() {
 			continue
 		}
 		if g.sometimes("marked calls", 3) {
-			op.Wrap = pick(g, Temporary, RetryAfter, Permanent)
+			op.Wrap = pick(g, Temporary, Progress, Permanent)
 		}
 		if len(op.Else) == 0 {
 			g.flag(op, PassedOn, 3)

@@ -181,9 +181,9 @@ func (g *generator) call(op *Op, at site) *Op {
 		g.outcomes(op, 6, Refusal)
 	case at.job:
 		g.flag(op, Natural, 3)
-		g.outcomes(op, 2, Refusal, Temporary, RetryAfter, RetryAfter, Permanent, Panic)
+		g.outcomes(op, 2, Refusal, Temporary, Progress, Progress, Permanent, Panic)
 	case callee.durable:
-		g.outcomes(op, 6, Refusal, Refusal, Temporary, RetryAfter, Permanent, Panic)
+		g.outcomes(op, 6, Refusal, Refusal, Temporary, Progress, Permanent, Panic)
 	default:
 		g.outcomes(op, 6, Refusal, Refusal, Temporary, Panic)
 	}
@@ -320,7 +320,7 @@ func (g *generator) entry(op *Op, at site) {
 	if g.sometimes("calling consumer", 2) {
 		op.Body = g.keyedCalls(at.depth + 1)
 	}
-	g.outcomes(op, 5, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic)
+	g.outcomes(op, 5, Refusal, Unmarked, Temporary, Progress, Permanent, Panic)
 	g.flag(op, Located, 2)
 	if g.sometimes("slow consumer", 3) {
 		op.Takes = pick(g, 50*millisecond, 50*millisecond, 2*second)
@@ -348,7 +348,7 @@ func (g *generator) workDuration(op *Op) {
 
 // retriedOutcomes is outcomes for work that the scheduler retries.
 func (g *generator) retriedOutcomes(op *Op, more ...Outcome) {
-	g.outcomes(op, 4, append(more, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic)...)
+	g.outcomes(op, 4, append(more, Refusal, Unmarked, Temporary, Progress, Permanent, Panic)...)
 }
 
 // outcomes scripts the first executions of one op in n. A part of the seeds has no failing program at all.
@@ -469,7 +469,7 @@ func (g *generator) activity(op *Op, depth int) {
 	if op.Do == Call {
 		op.To = g.callee(site{}, func(t traits) bool { return t.posts })
 		op.Body = g.body(site{depth: depth + 1, process: op.To, bound: true, inHandler: true})
-		g.outcomes(op, 5, Refusal, Temporary, RetryAfter, Permanent, Panic)
+		g.outcomes(op, 5, Refusal, Temporary, Progress, Permanent, Panic)
 		if timeInRelays(op.Body) >= hastyTimeout { // no retry could succeed
 			op.Flags = slices.DeleteFunc(op.Flags, func(f Flag) bool { return f == Hasty })
 		}
@@ -480,9 +480,9 @@ func (g *generator) activity(op *Op, depth int) {
 	} else {
 		g.workDuration(op)
 	}
-	g.outcomes(op, 2, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic, Timeout, Hang)
+	g.outcomes(op, 2, Refusal, Unmarked, Temporary, Progress, Permanent, Panic, Timeout, Hang)
 	if len(op.Outcomes) > 0 && g.sometimes("pending steps", 3) { // for longer than briefPeriod
-		op.Outcomes = append([]Outcome{RetryAfter, RetryAfter}, op.Outcomes...)
+		op.Outcomes = append([]Outcome{Progress, Progress}, op.Outcomes...)
 	}
 	if !op.has(Hasty) && (slices.Contains(op.Outcomes, Timeout) || slices.Contains(op.Outcomes, Hang)) {
 		op.Flags = append(op.Flags, Hasty) // the default timeout is a minute

@@ -42,7 +42,7 @@ func (g *generator) addAbandonedWork() {
 	}
 	work := newWork(pick(g, Post, Remind))
 	work.Body = []*Op{turnOf(callee)}
-	work.Outcomes = []Outcome{RetryAfter, RetryAfter}
+	work.Outcomes = []Outcome{Progress, Progress}
 
 	at := g.between(0, g.span)
 	end := Step{At: at + 2*second}

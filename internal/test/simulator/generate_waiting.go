@@ -63,9 +63,9 @@ func (g *generator) addCanceledWait() {
 			waiting.Body = []*Op{nested}
 		}
 		if len(waiting.Body) > 0 && g.oneIn(3) {
-			nested.Outcomes = g.waits(NotNow, NotNow, RetryAfter, Temporary)
+			nested.Outcomes = g.waits(NotNow, NotNow, Progress, Temporary)
 		} else {
-			waiting.Outcomes = g.waits(NotNow, NotNow, Offline, RetryAfter, Temporary)
+			waiting.Outcomes = g.waits(NotNow, NotNow, Offline, Progress, Temporary)
 		}
 		if g.oneIn(4) {
 			waiting.Undo = nil
@@ -124,11 +124,11 @@ func (g *generator) addAcceptance() {
 	}
 }
 
-// varyDelays replaces a part of all RetryAfter by the other ways to wait.
+// varyDelays replaces a part of all Progress by the other ways to wait.
 func (g *generator) varyDelays() {
 	vary := func(o *Outcome, choices ...Outcome) {
-		if *o == RetryAfter && g.oneIn(2) {
-			*o = pickAllowed(g, RetryAfter, choices...)
+		if *o == Progress && g.oneIn(2) {
+			*o = pickAllowed(g, Progress, choices...)
 		}
 	}
 	for op := range g.scenario.ops() {

@@ -94,7 +94,7 @@ func (g *generator) addStoppedRun() {
 		long.Undo = g.newOp(Activity)
 	}
 	if g.oneIn(3) {
-		long.Outcomes = g.waits(NotNow, RetryAfter, Temporary)
+		long.Outcomes = g.waits(NotNow, Progress, Temporary)
 	}
 	start := g.opTo(Start, order, g.undoable(Activity, ""), long, g.newOp(Activity))
 	at := g.between(0, g.span)

@@ -100,7 +100,7 @@ type Op struct {
 	Outcomes []Outcome `json:"outcomes,omitempty"`
 	Body     []*Op     `json:"body,omitempty"`
 	// Marks are inside the mark of the outcome, the outermost first. Wrap is the mark that the caller adds to the error
-	// of a call. Each is Temporary, RetryAfter, NotNow or Permanent.
+	// of a call. Each is Temporary, Progress, NotNow or Permanent.
 	Marks []Outcome `json:"marks,omitempty"`
 	Wrap  Outcome   `json:"wrap,omitempty"`
 	// Else runs in the caller if a call is refused, or a step is Caught. Undo reverses a step of a workflow.
@@ -219,19 +219,19 @@ type Outcome string
 // The outcomes. A job or a step has charged the provider if it ends in one of the first seven, or if the chain of its
 // error leaves doubt.
 const (
-	Success    Outcome = "success"
-	Temporary  Outcome = "temporary"
-	RetryAfter Outcome = "retry-after"
-	Offline    Outcome = "offline" // registry.ErrOffline
-	Timeout    Outcome = "timeout" // it waits until its context is done
-	Hang       Outcome = "hang"    // it ignores its context, and returns only when its node is gone, or all work has ended
-	Death      Outcome = "death"   // it kills its node
-	Refusal    Outcome = "refusal"
-	NotNow     Outcome = "not-now"
-	Unmarked   Outcome = "unmarked" // an error with only the Marks of its op; not for calls
-	Permanent  Outcome = "permanent"
-	Panic      Outcome = "panic"
-	Postpone   Outcome = "postpone" // only in a state machine
+	Success   Outcome = "success"
+	Temporary Outcome = "temporary"
+	Progress  Outcome = "progress"
+	Offline   Outcome = "offline" // registry.ErrOffline
+	Timeout   Outcome = "timeout" // it waits until its context is done
+	Hang      Outcome = "hang"    // it ignores its context, and returns only when its node is gone, or all work has ended
+	Death     Outcome = "death"   // it kills its node
+	Refusal   Outcome = "refusal"
+	NotNow    Outcome = "not-now"
+	Unmarked  Outcome = "unmarked" // an error with only the Marks of its op; not for calls
+	Permanent Outcome = "permanent"
+	Panic     Outcome = "panic"
+	Postpone  Outcome = "postpone" // only in a state machine
 )
 
 // Action is a fault, or a command of the operator.

@@ -18,9 +18,9 @@ var (
 	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
-	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone,
+	allOutcomes = []Outcome{Success, Temporary, Progress, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone,
 		NotNow, Offline}
-	allMarks = []Outcome{Temporary, RetryAfter, Permanent, NotNow}
+	allMarks = []Outcome{Temporary, Progress, Permanent, NotNow}
 	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
 		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, ByID, Expiring, Transacted, Contended, RolledBack,

@@ -145,7 +145,7 @@ func (f *Feeder) wait(ctx context.Context, pause time.Duration) {
 	}
 }
 
-// pauseAll applies the consumer's RetryAfter.
+// pauseAll applies the consumer's NotNow.
 func (f *Feeder) pauseAll(s retry.Setback) {
 	f.setFailure(s.Text)
 	f.askedUntil = time.Now().Add(s.After)

@@ -74,9 +74,9 @@ func Perform(ctx context.Context, worker etf.Atom, args any) error {
 		return nil
 	case "stopping":
 		clients.forgetRunner(runner)
-		return place.RetryAfter(reported, 0)
+		return place.NotNow(reported, 0)
 	case "snooze":
-		return place.RetryAfter(reported, outcome.Pause)
+		return place.NotNow(reported, outcome.Pause)
 	case "discard":
 		return place.Permanent(reported)
 	}
