@@ -207,7 +207,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 	case o.Crash != nil:
 		a.abandon(o.Crash)
 	case o.Err != nil && a.rollsBackErrors():
-		err = a.rollBack(portable(o.Err))
+		err = a.rollBack(o.Err)
 	default:
 		if c := a.cause.Load(); c != nil && c.work != "" && !a.hasReplied() { // a deferred reply may be a failure
 			c.renewTrail()
@@ -251,7 +251,6 @@ func (a *activation) rollsBackErrors() bool {
 // turnFailed is called with the error of the open turn's handler, before the turn ends.
 func (w *turnWork) turnFailed(err error) {
 	a := w.a
-	a.tenure.p.warnOfFlattened(a.name, err)
 	w.staysDirty = w.absent || a.dirty && a.d.saving == onChange && w.changes.Empty() && classify(err).Temporary
 	if c := a.cause.Load(); c != nil {
 		c.failed(err)

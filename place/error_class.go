@@ -20,7 +20,7 @@ import (
 )
 
 // An error is judged by its type, on the node where it arises. Replies and receipts carry that verdict, and it stands
-// for the error from then on. error_text.go covers the errors that come without a type or a verdict.
+// for the error from then on. An error that arrives without one, as from Erlang, is judged by its registered code.
 
 func init() {
 	banyan.RegisterError("place.overloaded", ErrOverloaded)
@@ -32,8 +32,8 @@ func init() {
 // A temporary error is not stored as the reply for a [Once] key, so a repeated call runs the handler again.
 // service.Answer responds with 503, unless service.Error has declared a status for the error.
 //
-// To keep the mark when you wrap the result, use %w. The error's text ends in " [banyan:temporary]", so that the mark
-// survives where only the text arrives.
+// To keep the mark when you wrap the result, use %w. The error's text ends in " [banyan:temporary]", for logs and for
+// Erlang. A text alone marks nothing.
 func Temporary(err error) error {
 	if err == nil {
 		return nil
@@ -82,7 +82,8 @@ func verdictOf(err error) (v failure.Verdict) {
 	} else {
 		remote := remoteVerdict(err)
 		v = causeOf(err, remote)
-		if !v.ReportsExit(err) {
+		v.Exit = v.Class != failure.Refusal && (remote.Exit || failure.Find[*banyan.ProcessError](err) != nil)
+		if !v.Exit {
 			v = refusalOver(v, err, remote)
 		}
 	}
@@ -119,11 +120,10 @@ func (e otherBuildError) Unwrap() error { return e.error }
 // remoteVerdict combines the verdicts of the errors from other nodes or from receipts that err wraps. It is zero if
 // there are none.
 func remoteVerdict(err error) (all failure.Verdict) {
-	class, remote := errclass.Get(err)
+	class, _ := errclass.Get(err)
 	if v, classified := failure.Decode(class); classified {
+		v.Exit = v.Exit || impliesExit(v, err)
 		return v
-	} else if remote {
-		return verdictOfText(err.Error())
 	}
 	for _, cause := range failure.Wrapped(err) {
 		all = all.Join(remoteVerdict(cause))
@@ -131,16 +131,28 @@ func remoteVerdict(err error) (all failure.Verdict) {
 	return all
 }
 
+// impliesExit recognizes a passed-on exit in a verdict that was encoded without the flag for it. Nothing else explains
+// why the sender has overruled the code of the error.
+func impliesExit(v failure.Verdict, err error) bool {
+	if v.Class == failure.Refusal {
+		return false
+	}
+	if has[*failure.Declared](err) {
+		return true
+	}
+	_, _, registered := banyan.ErrorCode(err)
+	return registered && v.Text == textProcessFailed && !isAny(err, unknownOutcomes...)
+}
+
 // refusalOver lets an error that is meant for the client take precedence over its cause.
 func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failure.Verdict {
 	temporary := isMarkedTemporary(err) || remote.Class == failure.Refusal && remote.Temporary
 	if declared := remote.Declared(err); declared != nil {
 		code, _, _ := banyan.ErrorCode(declared)
-		outage := cause.Class == failure.Unavailable && !cause.Flattened
+		outage := cause.Class == failure.Unavailable
 		unready := isAny(err, banyan.ErrNotRegistered, errors.ErrUnsupported)
-		private := failure.OfIO(err) != failure.Refusal || failure.MentionsIO(err.Error())
 		return failure.Verdict{
-			Report:    failure.Report{Throttled: declared.Temporary(), Private: private, Code: code},
+			Report:    failure.Report{Throttled: declared.Temporary(), Code: code},
 			Temporary: temporary || declared.Temporary() || outage || unready,
 		}
 	}
@@ -149,7 +161,13 @@ func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failu
 	case isAny(err, ErrStateTooLarge, db.ErrTooLarge), remote.Text == textTooLarge:
 		return failure.Verdict{Temporary: temporary, Report: failure.Report{Text: textTooLarge}}
 	case isAny(err, ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused):
-		return failure.Verdict{Temporary: temporary}
+		cause = failure.Verdict{Temporary: temporary}
+	}
+	if cause.Class == failure.Refusal {
+		cause.Text = failure.PublicText(err)
+		if cause.Text == "" && remote.Class == failure.Refusal {
+			cause.Text = remote.Text
+		}
 	}
 	return cause
 }
@@ -160,9 +178,9 @@ func isMarkedTemporary(err error) bool {
 }
 
 const (
-	textInternal      = "internal error"
+	textInternal      = failure.TextInternal
 	textProcessFailed = "a node or process failed"
-	textUnavailable   = "the service is unavailable"
+	textUnavailable   = failure.TextUnavailable
 	textNoDatabase    = "the database is unavailable"
 	textTooLarge      = "the result is too large to be stored"
 )
@@ -261,7 +279,7 @@ func runtimeFailure(err error, marked bool) (v failure.Verdict, found bool) {
 
 // otherFailure classifies an error that is not Banyan's own.
 func otherFailure(err error, marked bool, remote failure.Verdict) (v failure.Verdict) {
-	io, flattened := failure.OfFlattenedIO(err)
+	io := failure.OfIO(err)
 	switch {
 	case marked, errors.Is(err, banyan.ErrNotDelivered), nestedUndelivered(err):
 		return outage(textUnavailable)
@@ -272,7 +290,6 @@ func otherFailure(err error, marked bool, remote failure.Verdict) (v failure.Ver
 	default:
 		v.Temporary = remote.Temporary || errors.Is(err, errors.ErrUnsupported)
 	}
-	v.Flattened = flattened
 	return v
 }
 

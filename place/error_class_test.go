@@ -4,10 +4,15 @@ package place
 
 import (
 	"errors"
+	"fmt"
+	"reflect"
 	"syscall"
 	"testing"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/itemcodec"
 )
 
 // discreetError hides the text of its cause.
@@ -16,23 +21,47 @@ type discreetError struct{ error }
 func (discreetError) Error() string   { return "payment failed" }
 func (e discreetError) Unwrap() error { return e.error }
 
-func TestPortableErrorKeepsItsClass(t *testing.T) {
+func TestReceiptKeepsTheClassOfItsError(t *testing.T) {
 	for _, err := range []error{syscall.EACCES, discreetError{syscall.ECONNRESET}, discreetError{Temporary(ErrChanged)}} {
-		remote := dist.TermReason(dist.ReasonTerm(portable(err)))
-		if here, there := classify(err), classify(remote); !there.Temporary || here.Class != there.Class {
-			t.Errorf("%v: %+v here, %+v on another node", err, here, there)
-		}
-		if outcome := encodeOutcome(nil, err); outcome[0] != outcomeRetry || !classify(decodeOutcome(outcome, nil)).Temporary {
+		outcome := encodeOutcome(nil, err)
+		stored := classify(decodeOutcome(outcome, nil))
+		if outcome[0] != outcomeRetry || !stored.Temporary || stored.Class != classify(err).Class {
 			t.Errorf("%v: the outcome is %q", err, outcome)
 		}
 	}
-	for _, err := range []error{errors.New("sold out"), ErrOutboxFull, syscall.ECONNRESET} {
-		if portable(err) != err {
-			t.Errorf("%v has changed to %v", err, portable(err))
+}
+
+func TestOnlyAReceiptWithoutAClassIsJudgedByItsText(t *testing.T) {
+	for text, class := range map[string]failure.Class{
+		"sold out":                            failure.Refusal,
+		"no courier [banyan:temporary]":       failure.Unavailable,
+		"dial tcp 10.0.0.7:5432: i/o timeout": failure.Unavailable,
+		"process died in the call: killed":    failure.Unavailable,
+		"open /rates.csv: permission denied":  failure.Internal,
+		"redis: nil":                          failure.Internal,
+	} {
+		err := errors.New(text)
+		data, failed := itemcodec.EncodeValue(reflect.ValueOf(&err).Elem())
+		if failed != nil {
+			t.Fatal(failed)
+		}
+		if got := classify(decodeOutcome(append([]byte{outcomeError}, data...), nil)); got.Class != class {
+			t.Errorf("%q in a receipt without a class: got %+v, want class %d", text, got, class)
+		}
+		for _, other := range []error{err, dist.TermReason(dist.ReasonTerm(err)), decodeOutcome(encodeOutcome(nil, err), nil)} {
+			if got := classify(other); got != (failure.Verdict{}) {
+				t.Errorf("%q as a %T: got %+v, want a plain error", text, other, got)
+			}
 		}
 	}
-	if remote := dist.TermReason(dist.ReasonTerm(Temporary(ErrChanged))); !errors.Is(remote, ErrChanged) || !isTemporary(remote) {
-		t.Errorf("%v has lost its code or its mark", remote)
+}
+
+// A verdict may lack the flag for an exit.
+func TestExitIsImpliedByAnOverruledCode(t *testing.T) {
+	err := dist.TermReason(dist.ReasonTerm(fmt.Errorf("relay: %w", ErrInvalidKey)))
+	errclass.Set(err, outage(textProcessFailed).Encode())
+	if v := classify(err); !v.Exit || !v.Temporary || v.Class != failure.Unavailable {
+		t.Errorf("got %+v, want an exit", v)
 	}
 }
 

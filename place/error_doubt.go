@@ -40,18 +40,15 @@ func doubtOf(err error, passedOn bool) (doubt failure.Doubt, maybe bool) {
 	if err == nil || !passedOn && isUndeliveredCall(err) {
 		return failure.NoDoubt, false
 	}
-	if class, remote := errclass.Get(err); remote {
+	if class, _ := errclass.Get(err); class != "" {
 		doubt = remoteVerdict(err).Doubt
-		if class == "" && isAny(err, unknownOutcomes...) { // its code says more than its text
-			doubt = failure.AlwaysDoubt
-		}
 		return doubt, doubt != failure.NoDoubt
 	}
 	wrapped := failure.Wrapped(err)
 	if _, ofCodec := err.(codecError); ofCodec || slices.Contains(wrapped, store.ErrCommitRefused) {
 		return failure.NoDoubt, false
 	}
-	doubt = ownDoubt(err, wrapped, passedOn)
+	doubt = ownDoubt(err, passedOn)
 	maybe = doubt != failure.NoDoubt
 	_, nested := err.(*banyan.NestedError)
 	for _, cause := range wrapped {
@@ -81,7 +78,7 @@ func isUndeliveredCall(err error) bool {
 }
 
 // ownDoubt returns the doubt that err adds to that of the errors that it wraps.
-func ownDoubt(err error, wrapped []error, passedOn bool) failure.Doubt {
+func ownDoubt(err error, passedOn bool) failure.Doubt {
 	matches := func(target error) bool {
 		matcher, ok := err.(interface{ Is(error) bool })
 		return err == target || ok && matcher.Is(target)
@@ -97,7 +94,7 @@ func ownDoubt(err error, wrapped []error, passedOn bool) failure.Doubt {
 		}
 	}
 	switch {
-	case failure.IsIO(err), slices.ContainsFunc(unknownOutcomes, matches), failure.QuotesIO(err, wrapped):
+	case failure.IsIO(err), slices.ContainsFunc(unknownOutcomes, matches):
 		return failure.AlwaysDoubt
 	case failure.MarkTemporary.Made(err), slices.ContainsFunc(rejections, matches), passedOn && err == banyan.ErrNotDelivered:
 		return failure.DoubtIfPassed

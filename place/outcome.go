@@ -31,7 +31,7 @@ func encodeOutcome(value any, err error) (outcome []byte) {
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
 		verdict := classify(banyan.Nested(err))
 		if err != nil {
-			answer := portable(err)
+			answer := err
 			kind, v = outcomeError, reflect.ValueOf(&answer)
 			if verdict.Temporary {
 				kind = outcomeRetry
@@ -79,7 +79,7 @@ func decodeOutcome(outcome []byte, value any) (answer error) {
 		return fmt.Errorf("%w: the call has taken effect, but its stored reply cannot be read: %w", banyan.ErrReplyLost, err)
 	}
 	if answer != nil {
-		errclass.Set(answer, codec.ErrorClass(outcome[1:]))
+		errclass.Set(answer, classOfReceipt(answer, codec.ErrorClass(outcome[1:])))
 	}
 	return answer
 }

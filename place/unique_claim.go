@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -230,7 +231,8 @@ func (s *claimSet) claim(ctx context.Context, x store.IndexEntry, share bool) er
 			case state == valuePending:
 				return errContended
 			case state == valueHeld && !share:
-				return fmt.Errorf("index %q: %w", a.d.indexByID(x.Index).name, ErrTaken)
+				taken := fmt.Errorf("index %q: %w", a.d.indexByID(x.Index).name, ErrTaken)
+				return failure.Public(taken, taken.Error())
 			case state == valueHeld:
 				owners = append(owners, o)
 			}

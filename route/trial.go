@@ -5,8 +5,6 @@ package route
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -117,28 +115,7 @@ func (k *trial[S]) outcome(err error) balance.Outcome {
 }
 
 // isFault reports whether the error of a handler is about its server, and not about the request.
-func isFault(err error) bool {
-	if failure.Find[*failure.Declared](err) != nil {
-		return false
-	}
-	for cause := range failure.Causes(err) {
-		class, _ := errclass.Get(cause)
-		if verdict, ok := failure.Decode(class); ok {
-			return verdict.Class != failure.Refusal
-		}
-		if slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(cause, outage) }) {
-			return true
-		}
-	}
-	class, _ := failure.OfFlattenedIO(err) // a node without package place sends only the text
-	timedOut := strings.HasSuffix(err.Error(), context.DeadlineExceeded.Error())
-	return class != failure.Refusal || timedOut || failure.MarkTemporary.On(err)
-}
-
-// outages are the errors of a handler's own calls that show a dependency to be down.
-var outages = []error{
-	context.DeadlineExceeded, banyan.ErrTimeout, banyan.ErrNoConnection, banyan.ErrNoProcess, banyan.ErrDied,
-}
+func isFault(err error) bool { return errclass.ClassOf(err) != failure.Refusal }
 
 // gone: the process, or the way to it.
 func gone(err error) bool {

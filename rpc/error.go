@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // ErrSystemLimit says that the other node runs as many calls as it may, or cannot start a process. The function did not run.
@@ -104,6 +105,7 @@ func (e *Error) Unwrap() error {
 	if errors.Is(reason, ErrSystemLimit) || errors.Is(reason, ErrNoServer) {
 		return nil
 	}
+	errclass.Set(reason, classIn(e.Stack))
 	return banyan.Nested(reason)
 }
 

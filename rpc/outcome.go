@@ -123,7 +123,8 @@ func failed(k key, args []any, err error) outcome {
 		return outcome{class: ClassError, value: badargAtom,
 			stack: etf.List{etf.Tuple{k.module, k.function, etf.List(args), etf.List{etf.Tuple{errorInfo, info}}}}}
 	}
-	return outcome{class: ClassError, value: dist.ReasonTerm(banyan.Nested(err)), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, etf.List{}}}}
+	err = banyan.Nested(err)
+	return outcome{class: ClassError, value: dist.ReasonTerm(err), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, locationOf(err)}}}
 }
 
 // undefined is Erlang's undef: the stack entry holds the arguments.

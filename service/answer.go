@@ -28,13 +28,15 @@ type Problem struct {
 //	408  the request body has stalled
 //	413  the request body is too large
 //	4xx  as declared with [Error], which also allows 503
-//	422  the handler returned an error, the key was used for another message, or the state is too large
+//	422  any other error of the program, a request that cannot be parsed, a reused key, or a state that is too large
 //	500  the program or its setup is wrong: a panic, an unregistered type, or an error of a file, of TLS or of SQL
 //	503  a node, a process, the database or another system is unavailable, or the error is [place.Temporary].
 //	     Problem.Maybe reports whether the request may have taken effect
 //
-// Only the program's own errors are shown to the client. Otherwise the body has a fixed phrase, and the error is
-// logged. A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
+// The client sees the text that was declared with [Error], without what wraps it, and why its request cannot be parsed.
+// For any other error the body has a fixed phrase, and the error is logged.
+//
+// A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
 // or the delay of [place.NotNow].
 //
 // Prefer [Handle]. Use Answer in a handler that needs w, for example to set a header, and call it last:
@@ -75,8 +77,10 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 
 // responseTo is outcome.Of for the request that w answers.
 func responseTo(w http.ResponseWriter, err error) outcome.Outcome {
-	if isShortBody(w, err) && !outcome.IsRefusal(err) {
-		return outcome.PlainRefusal(err)
+	if x := exchangeOf(w); x != nil && !outcome.IsRefusal(err) {
+		if text := x.parseFailure(err); text != "" {
+			return outcome.Outcome{Status: http.StatusUnprocessableEntity, Text: text, Expected: true}
+		}
 	}
 	o := outcome.Of(err)
 	v := placeHooks.Classify(err)

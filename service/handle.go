@@ -21,7 +21,7 @@ import (
 //
 // Use Handle for each route that returns JSON, unless it needs the http.ResponseWriter.
 func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+	handle := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		value, err := f(r)
 		key, _ := idempotencyKey(r.Header)
 		if err != nil && key == "" && (r.Method == http.MethodPost || r.Method == http.MethodPatch) {
@@ -32,13 +32,36 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 			}
 		}
 		Answer(w, value, err)
+	})
+	return withExchange(handle)
+}
+
+// withExchange lets h see the exchange of its request, also in another server and behind a middleware that hides it.
+func withExchange(h http.Handler) http.HandlerFunc {
+	elsewhere := withLimits(h, httpLimits{})
+	return func(w http.ResponseWriter, r *http.Request) {
+		x, _ := r.Context().Value(exchangeKey{}).(*exchange)
+		switch {
+		case exchangeOf(w) != nil:
+			h.ServeHTTP(w, r)
+		case x != nil:
+			h.ServeHTTP(wrappedWriter{w, x}, r)
+		default:
+			elsewhere.ServeHTTP(w, r)
+		}
 	}
+}
+
+// wrappedWriter is the writer of a middleware that has no method Unwrap.
+type wrappedWriter struct {
+	http.ResponseWriter
+	x *exchange
 }
 
 var declaring sync.Mutex // makes the lookup and the registration in Error one step
 
-// Error declares an error with an HTTP status. [Handle] and [Answer] respond with that status, even if the error is
-// wrapped. Error panics unless the status is 400 to 499, or 503. The error is registered under name, as by
+// Error declares an error with an HTTP status. [Handle] and [Answer] respond with that status and text, even if the
+// error is wrapped. Error panics unless the status is 400 to 499, or 503. The error is registered under name, as by
 // [banyan.RegisterError], so a handler on any node can return it. Call Error when the program starts:
 //
 //	var ErrNoSuchSeat = service.Error("shop_no_such_seat", http.StatusNotFound, "the seat does not exist")

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -72,21 +73,20 @@ type exchange struct {
 	lifted bool
 	keyed  *keyedRequest // nil without an Idempotency-Key; never changes
 
-	// Of the body that has been read.
-	json  jsonProgress
-	ended bool
-	cut   bool // it is shorter than declared
+	url  *url.URL // never changes
+	body bodyRecord
 }
 
 func withLimits(h http.Handler, l httpLimits) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{ResponseWriter: w, conn: http.NewResponseController(w), maxBody: l.maxBody, write: l.stallTimeout}
+		x.url = r.URL
 		r = withArrival(r)
 		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 		if r.Body != nil && r.Body != http.NoBody {
 			x.read, r.Body = l.stallTimeout, &limitedBody{ReadCloser: r.Body, x: x, declared: r.ContentLength}
 		} else {
-			x.ended = true
+			x.body.failure = io.EOF
 		}
 		if len(r.Header["Idempotency-Key"]) > 0 {
 			x.keyed = newKeyedRequest(x, r)
@@ -288,8 +288,7 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 	b.err = err
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.json.scan(p[:n])
-	x.ended, x.cut = err == io.EOF, err == io.ErrUnexpectedEOF
+	x.body.add(p[:n], err)
 	return n, err
 }
 

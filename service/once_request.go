@@ -115,7 +115,7 @@ func (k *keyedRequest) finish() {
 	}
 	defer k.reading.Unlock()
 	k.x.mu.Lock()
-	ends := !k.x.lifted && (k.declared >= 0 || k.x.json.complete())
+	ends := !k.x.lifted && (k.declared >= 0 || k.x.body.json.complete())
 	k.x.mu.Unlock()
 	if !ends || k.declared-k.hashed > maxReadAhead {
 		return

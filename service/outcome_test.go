@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -29,8 +30,8 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		err  error
 		want string
 	}{
-		{errors.New("sold out"), `422 {"error":"sold out","maybe":false}`},
-		{fmt.Errorf("stock: %w", call(errors.New("sold out"))), `422 {"error":"stock: sold out","maybe":false}`},
+		{errors.New("sold out"), `422 {"error":"the request failed","maybe":true}`},
+		{fmt.Errorf("stock: %w", call(errors.New("sold out"))), `422 {"error":"the request failed","maybe":true}`},
 		{db.ErrConflict, `503 {"error":"the database is busy","maybe":false}`},
 		{fmt.Errorf("%w: %w", db.ErrDead, file), `503 {"error":"the database is unavailable","maybe":true}`},
 		{&db.UnknownError{Err: fmt.Errorf("%w: leader changed", db.ErrUnknown)}, `503 {"error":"the database is unavailable","maybe":true}`},
@@ -42,7 +43,7 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		{call(banyan.ErrMailboxFull), `503 {"error":"the node is overloaded","maybe":true,"code":"banyan.mailbox_full"}`},
 		{context.Canceled, `503 {"error":"the request was canceled","maybe":true}`},
 		{db.ErrReadOnly, `500 {"error":"internal error","maybe":false}`},
-		{errors.New(`no item "context canceled"`), `422 {"error":"no item \"context canceled\"","maybe":false}`},
+		{errors.New(`no item "context canceled"`), `422 {"error":"the request failed","maybe":true}`},
 		{banyan.Nested(call(&banyan.ProcessError{PID: process, Reason: &banyan.PanicError{Value: "secret"}, Delivered: true})),
 			`500 {"error":"internal error","maybe":true}`},
 		{banyan.Nested(call(&banyan.ProcessError{PID: process, Reason: db.ErrConflict, Delivered: true})),
@@ -53,7 +54,6 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		{&banyan.PanicError{Value: "nil map"}, `500 {"error":"internal error","maybe":true}`},
 		{place.ErrOverloaded, `503 {"error":"the process is overloaded","maybe":true,"code":"place.overloaded"}`},
 		{call(fmt.Errorf("%w: %w", place.ErrOverloaded, banyan.ErrNotDelivered)), `503 {"error":"the process is overloaded","maybe":false,"code":"place.overloaded"}`},
-		{&banyan.RemoteError{Text: `place: "a": its state cannot be saved: field Next: it contains itself`}, `500 {"error":"internal error","maybe":false}`},
 		{place.ErrStateTooLarge, `422 {"error":"the result is too large to be stored","maybe":false,"code":"place.state_too_large"}`},
 	} {
 		wire, err := etf.Append(nil, dist.ReasonTerm(c.err))
@@ -64,7 +64,9 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for where, err := range map[string]error{"local": c.err, "remote": dist.TermReason(term)} {
+		remote := dist.TermReason(term)
+		errclass.Set(remote, errclass.Of(c.err))
+		for where, err := range map[string]error{"local": c.err, "remote": remote} {
 			w := httptest.NewRecorder()
 			Answer(w, nil, err)
 			if got := fmt.Sprint(w.Code, " ", strings.TrimSpace(w.Body.String())); got != c.want {

@@ -309,7 +309,7 @@ func TestAnswer(t *testing.T) {
 		body   string
 	}{
 		{1, nil, http.StatusOK, "1"},
-		{nil, errors.New("sold out"), http.StatusUnprocessableEntity, `{"error":"sold out","maybe":false}`},
+		{nil, errors.New("sold out"), http.StatusUnprocessableEntity, `{"error":"the request failed","maybe":true}`},
 		{nil, outcome.ErrStarting, http.StatusServiceUnavailable, `"maybe":false`},
 		{nil, context.DeadlineExceeded, http.StatusServiceUnavailable, `"maybe":true`},
 		{nil, fmt.Errorf("stock: %w", db.ErrNoQuorum), http.StatusServiceUnavailable, `"maybe":true`},

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	verdict "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
@@ -40,7 +41,8 @@ func (r Ref) wrap(operation string, err error) error {
 
 func (r Ref) check() error {
 	if r.ID == "" || len(r.ID) > maxID {
-		return fmt.Errorf("%w: the id of a run has 1 to %d bytes", place.ErrInvalidEntityKey, maxID)
+		err := fmt.Errorf("%w: the id of a run has 1 to %d bytes", place.ErrInvalidEntityKey, maxID)
+		return verdict.Public(err, fmt.Sprintf("invalid id: use 1 to %d bytes of UTF-8", maxID))
 	}
 	return nil
 }

@@ -4,12 +4,12 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"net/http"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
 )
 
 // auctions has a process for each item. What was answered is saved; one that nobody asks for sleeps.
@@ -32,9 +32,10 @@ func newAuction(_ context.Context, self *banyan.Self) (*Auction, error) {
 
 // What an auction may answer.
 var (
-	ErrUnknown = errors.New("nobody sells this")
-	ErrClosed  = errors.New("the auction is closed")
-	ErrOpen    = errors.New("the auction is open already")
+	ErrUnknown = service.Error("auction_unknown", http.StatusUnprocessableEntity, "nobody sells this")
+	ErrClosed  = service.Error("auction_closed", http.StatusUnprocessableEntity, "the auction is closed")
+	ErrOpen    = service.Error("auction_open", http.StatusUnprocessableEntity, "the auction is open already")
+	ErrTooLow  = service.Error("auction_too_low", http.StatusUnprocessableEntity, "bid more than the current price")
 )
 
 // Open begins an auction.
@@ -63,7 +64,7 @@ func (m Bid) Call(a *Auction, _ *banyan.Self) (State, error) {
 	case a.Closed || time.Now().After(a.Ends):
 		return a.state(), ErrClosed
 	case m.Amount <= a.Price:
-		return a.state(), fmt.Errorf("bid more than %d", a.Price)
+		return a.state(), ErrTooLow
 	}
 	a.Price, a.Bidder, a.Bids = m.Amount, m.Bidder, a.Bids+1
 	return a.state(), nil
@@ -112,7 +113,4 @@ func init() {
 	banyan.RegisterCall[Bid]("%auction_bid")
 	banyan.RegisterCall[Look]("%auction_look")
 	place.RegisterReminder[Close]("auction_close") // stored reminders have this name, so it stays
-	banyan.RegisterError("auction_unknown", ErrUnknown)
-	banyan.RegisterError("auction_closed", ErrClosed)
-	banyan.RegisterError("auction_open", ErrOpen)
 }

@@ -36,7 +36,7 @@ func TestAuctionSurvivesItsNode(t *testing.T) {
 		lost := c.Number(node)
 		c.Kill(lost)
 		other := (lost + 1) % 3
-		if _, err := banyan.Call(c.On(other), vase, Bid{"ben", 5}); err == nil || !strings.Contains(err.Error(), "more than 5") {
+		if _, err := banyan.Call(c.On(other), vase, Bid{"ben", 5}); !errors.Is(err, ErrTooLow) {
 			t.Errorf("ann's bid is lost: %v", err)
 		}
 		c.Pass(time.Minute)

@@ -4,5 +4,5 @@
 // same [Verdict].
 //
 // The node on which an error arises judges it by its type. The verdict then travels with the error: see package
-// errclass. Only io_text.go looks at the text of an error.
+// errclass. The text of an error decides nothing.
 package failure

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
@@ -27,14 +26,32 @@ func (e *Declared) Temporary() bool {
 	return e.Status == tooManyRequests || e.Status == unavailable
 }
 
-// Mark gives an error a class. It also follows the text of the error, for Erlang and for stored errors that have no
-// verdict.
+// Public returns err with a text for clients, which travels in its verdict. It is for those of Banyan's own refusals
+// whose code does not say enough.
+func Public(err error, text string) error { return &publicError{err, text} }
+
+// PublicText returns the text that [Public] has added to the chain of err, or "".
+func PublicText(err error) string {
+	if public, ok := errors.AsType[*publicError](err); ok {
+		return public.text
+	}
+	return ""
+}
+
+type publicError struct {
+	error
+	text string
+}
+
+func (e *publicError) Unwrap() error { return e.error }
+
+// Mark gives an error a class. It also follows the text of the error, for logs and for Erlang.
 type Mark string
 
 // The marks are stored in receipts, and must not change.
 const (
 	MarkTemporary   Mark = " [banyan:temporary]"   // by the program
-	MarkUnavailable Mark = " [banyan:unavailable]" // an I/O error that only its type gives away
+	MarkUnavailable Mark = " [banyan:unavailable]" // by Banyan
 	MarkInternal    Mark = " [banyan:internal]"    // likewise
 )
 
@@ -49,11 +66,6 @@ func (m Mark) Made(err error) bool {
 	e, ok := err.(*marked)
 	return ok && e.mark == m
 }
-
-var unmarker = strings.NewReplacer(string(MarkTemporary), "", string(MarkUnavailable), "", string(MarkInternal), "")
-
-// Unmarked returns the text of an error without marks.
-func Unmarked(text string) string { return unmarker.Replace(text) }
 
 type marked struct {
 	err  error

@@ -3,6 +3,10 @@
 package failure
 
 import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
 	"io"
 	"io/fs"
 	"net"
@@ -13,6 +17,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/errno"
 )
 
@@ -28,6 +33,22 @@ func OfIO(err error) Class {
 		return Internal
 	}
 	return Refusal
+}
+
+// outages are the errors of a handler's own calls that show a dependency to be down.
+var outages = []error{
+	context.DeadlineExceeded, banyan.ErrTimeout, banyan.ErrNoConnection, banyan.ErrNoProcess, banyan.ErrDied,
+}
+
+// OfLocal classifies an error without package place, and without regard to the verdicts of other nodes in it.
+func OfLocal(err error) Class {
+	isOutage := func(cause error) bool {
+		return slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(cause, outage) })
+	}
+	if MarkTemporary.On(err) || anyCause(err, isOutage) {
+		return Unavailable
+	}
+	return OfIO(err)
 }
 
 // IsIO reports whether OfIO recognizes err itself, regardless of what it wraps.
@@ -66,19 +87,21 @@ func isTransient(err error) bool {
 		})
 	}
 	return err == io.EOF || err == io.ErrUnexpectedEOF || err == io.ErrClosedPipe || err == net.ErrClosed ||
-		err == os.ErrDeadlineExceeded
+		err == os.ErrDeadlineExceeded || err == driver.ErrBadConn || err == sql.ErrConnDone
 }
 
 // ioPackages begin the paths of the packages whose error types are never meant for clients. Their names stand in for
 // imports, which would link them into every program.
 var ioPackages = []string{"database/sql", "os/exec", "net/textproto",
 	"github.com/jackc/", "github.com/lib/pq", "github.com/go-sql-driver/", "github.com/mattn/go-sqlite3",
-	"modernc.org/sqlite", "github.com/microsoft/go-mssqldb", "github.com/redis/", "go.mongodb.org/"}
+	"modernc.org/sqlite", "github.com/microsoft/go-mssqldb", "github.com/redis/", "go.mongodb.org/",
+	"google.golang.org/grpc/"}
 
 func isLasting(err error) bool {
 	switch err.(type) {
 	case *fs.PathError, *os.LinkError, *os.SyscallError, syscall.Errno, *net.OpError, sqlError:
 		return true
 	}
-	return err == fs.ErrClosed || err == io.ErrShortWrite || err == io.ErrNoProgress || fromPackage(err, ioPackages...)
+	return err == fs.ErrClosed || err == io.ErrShortWrite || err == io.ErrNoProgress || err == sql.ErrNoRows ||
+		err == sql.ErrTxDone || fromPackage(err, ioPackages...)
 }

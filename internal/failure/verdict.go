@@ -7,11 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // Class says whose fault an error is. The numbers are stored.
@@ -24,6 +22,12 @@ const (
 	Unavailable
 	// Internal is an error that the program did not intend, and that needs a fix or an operator.
 	Internal
+)
+
+// The texts for clients about a failure of which nothing more is known.
+const (
+	TextUnavailable = "the service is unavailable"
+	TextInternal    = "internal error"
 )
 
 // Doubt says whether a request that has failed may have taken effect. The numbers are ordered, and stored.
@@ -55,19 +59,17 @@ type Report struct {
 	Class Class
 	// Throttled says that the client should pause before it retries.
 	Throttled bool
-	// Text is what a client may see in place of the error's own text. For a Refusal it is usually "".
+	// Text is what a client may see. It is "" for an error of the program.
 	Text string
 	// Code names the [Declared] error in the chain, or is "". The error itself may travel under another code.
 	Code string
+	// Exit says that a handler has passed on the exit of a process. Such an error matches the exit reason, which may be
+	// the fault of another message.
+	Exit bool
 
-	// The remaining fields do not travel.
-
-	// Maybe is Doubt for the call that has returned the error, less what the caller knows to be rolled back.
+	// Maybe is Doubt for the call that has returned the error, less what the caller knows to be rolled back. It does
+	// not travel.
 	Maybe bool
-	// Flattened says that only the text of the error shows that it is one of I/O.
-	Flattened bool
-	// Private says that a [Declared] error is wrapped in a text that a client must not see.
-	Private bool
 }
 
 // Directive overrides the retry policy of stored work. It is zero for an ordinary failure.
@@ -80,9 +82,9 @@ type Directive struct {
 	OtherBuild bool
 }
 
-func (v *Verdict) flags() [5]*bool {
+func (v *Verdict) flags() [6]*bool {
 	var reserved bool // stored verdicts may have this bit set
-	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild}
+	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild, &v.Exit}
 }
 
 // Encode returns the form in which a verdict travels: a byte each for the class, the doubt and the flags, then the
@@ -137,9 +139,11 @@ func (v Verdict) InDoubt() bool { return v.Doubt != NoDoubt }
 
 // Join returns the verdict on two errors together. Of two directives, that of v applies.
 func (v Verdict) Join(other Verdict) Verdict {
+	exit := v.Exit || other.Exit
 	if other.Class > v.Class || v.Report == (Report{}) {
 		v.Report = other.Report
 	}
+	v.Exit = exit
 	v.Temporary = v.Temporary || other.Temporary
 	v.Doubt = max(v.Doubt, other.Doubt)
 	v.Directive = cmp.Or(v.Directive, other.Directive)
@@ -154,14 +158,4 @@ func (v Verdict) Declared(err error) *Declared {
 	named, _ := banyan.ErrorByCode(v.Code)
 	declared, _ := named.(*Declared)
 	return declared
-}
-
-// ReportsExit reports whether err is the exit of a process that a handler has passed on. v is the verdict on err.
-// Such an error has lost its type, but still matches the reason, which may be the fault of another message.
-func (v Verdict) ReportsExit(err error) bool {
-	if v.Class == Refusal {
-		return false
-	}
-	text := guard.ErrorText(err)
-	return strings.Contains(text, "process died in the call: ") || strings.Contains(text, "process died before the call: ")
 }

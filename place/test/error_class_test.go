@@ -63,7 +63,10 @@ func TestClassTravelsAsData(t *testing.T) {
 		{errors.New("[banyan:retry -1] x"), place.ErrorClass{}, refusal},
 		{fmt.Errorf("%w: %v", errBadCoupon, refused), place.ErrorClass{}, response{410, "test_bad_coupon", ""}},
 		{fmt.Errorf("read: %w", syscall.ECONNRESET), place.ErrorClass{Temporary: true}, unavailable},
-		{fmt.Errorf("charge: %v", refused), place.ErrorClass{Temporary: true}, unavailable},
+		{fmt.Errorf("charge: %w", refused), place.ErrorClass{Temporary: true}, unavailable},
+		{fmt.Errorf("charge: %v", refused), place.ErrorClass{}, refusal},
+		{quoted("redis: the definitive guide"), place.ErrorClass{}, refusal},
+		{quoted("process died in the call: panic"), place.ErrorClass{}, refusal},
 		{place.Permanent(quoted("EOF")), place.ErrorClass{Permanent: true}, refusal},
 		{place.NotNow(quoted("x"), time.Minute), place.ErrorClass{Temporary: true, RetryAfter: time.Minute}, response{503, "", "60"}},
 		{place.NotNow(errRateLimit, 1500*time.Millisecond), place.ErrorClass{Temporary: true, RetryAfter: 1500 * time.Millisecond},
@@ -107,24 +110,6 @@ func TestQuotedBackPressureIsAFailure(t *testing.T) {
 			t.Errorf("got the dead letters %+v, want one after 3 attempts", letters)
 		}
 	}, funds, savedFunds)
-}
-
-func TestFlattenedErrorIsLoggedOnce(t *testing.T) {
-	const warning = "I/O error was recognized only by its text"
-	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
-	kind := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-	log := &logText{}
-	withShop(t, 3, func(s *shop) {
-		for _, c := range []struct {
-			format string
-			want   int
-		}{{"charge: %w", 0}, {"charge: %v", 1}, {"refund: %v", 1}} {
-			_, err := s.try(kind.Of("a"), do(func(*purse, *banyan.Self) error { return fmt.Errorf(c.format, refused) }))
-			if got := log.count(warning); !place.Classify(err).Temporary || got != c.want {
-				t.Errorf("%q: got %v and %d warnings, want a temporary error and %d", c.format, err, got, c.want)
-			}
-		}
-	}, log.option(), kind)
 }
 
 type cyclicError struct{}

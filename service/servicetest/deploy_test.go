@@ -120,9 +120,9 @@ func TestUpdateServiceChangesOneNode(t *testing.T) {
 	}, place.MaxAttempts(1))
 	report := place.Jobs("report", func(context.Context, int) error { return nil })
 	routes := func(version string) service.Option {
-		errClosed := service.Error("update_closed", http.StatusGone, "closed")
+		errClosed := service.Error("update_closed_"+version, http.StatusGone, "closed")
 		return service.HTTP(func(*service.Service) http.Handler {
-			return service.Handle(func(*http.Request) (bool, error) { return false, fmt.Errorf("%s: %w", version, errClosed) })
+			return service.Handle(func(*http.Request) (bool, error) { return false, errClosed })
 		})
 	}
 	quiet := slog.New(slog.DiscardHandler)

@@ -60,7 +60,7 @@ defmodule ClientTest do
 
   test "an error is the same from every node, and from a receipt" do
     add = Banyan.message(:add, by: 7)
-    error = %Error{class: :refused, code: :sold_out, message: "adding 7: sold out"}
+    error = %Error{class: :refused, code: :sold_out, message: "sold out"}
 
     for key <- 1..12, opts <- [[], [once: 1], [once: 1]] do
       assert Client.call(Shop, {"counter", key}, add, opts) == {:error, error}
@@ -68,14 +68,14 @@ defmodule ClientTest do
       assert Banyan.call(nodes(), {"counter", -key}, Banyan.message(:add, by: -1), opts) == {:error, :negative}
     end
 
-    assert {:error, %Error{class: :refused, code: nil, message: "13 is unlucky"}} =
+    assert {:error, %Error{class: :refused, code: nil, message: "the request failed"}} =
              Client.call(Shop, "totals", Banyan.message(:add, by: 13))
   end
 
   test "functions have the same errors" do
     assert {:ok, 1} = Client.rpc(Shop, :shop, :nap, [1])
     assert {:error, %Error{class: :refused, code: :sold_out}} = Client.rpc(Shop, :shop, :nap, [-1])
-    assert {:error, %Error{class: :refused, code: nil, message: "no bed"}} = Client.rpc(Shop, :shop, :nap, [-2])
+    assert {:error, %Error{class: :refused, code: nil, message: "the request failed"}} = Client.rpc(Shop, :shop, :nap, [-2])
     assert {:error, %Error{class: :internal}} = Client.rpc(Shop, :shop, :nap, [-3])
     assert {:error, %Error{class: :invalid, message: "argument 1" <> _}} = Client.rpc(Shop, :shop, :nap, [:long])
     assert {:error, %Error{class: :invalid}} = Client.rpc(Shop, :shop, :walk, [])
@@ -210,7 +210,7 @@ defmodule ClientTest do
     assert :ok = Client.cancel_workflow(Shop, {"approval", 4})
     assert {:ok, %{text: "yes 1"}} = Client.await(Shop, {"approval", 1})
     assert {:error, %Error{class: :refused, code: :sold_out}} = Client.await(Shop, {"approval", 2})
-    assert {:error, %Error{class: :refused, code: nil, message: "unexpected EOF"}} = Client.await(Shop, {"approval", 3})
+    assert {:error, %Error{class: :refused, code: nil, message: "the request failed"}} = Client.await(Shop, {"approval", 3})
     assert {:error, %Error{class: :refused, code: :"banyan_workflow.canceled"}} = Client.await(Shop, {"approval", 4})
 
     assert {:error, %Error{class: :refused, code: :"banyan_workflow.finished"}} =

@@ -5,7 +5,6 @@ package shop
 import (
 	"cmp"
 	_ "embed"
-	"fmt"
 	"net/http"
 	"strconv"
 
@@ -35,23 +34,23 @@ func routes(*service.Service) http.Handler {
 	return mux
 }
 
-func sales(r *http.Request) (*Event, error)    { return peek(r, events) }
-func balance(r *http.Request) (*Wallet, error) { return peek(r, wallets) }
+func sales(r *http.Request) (*Event, error)    { return peek(r, events, ErrNoEvent) }
+func balance(r *http.Request) (*Wallet, error) { return peek(r, wallets, ErrNoWallet) }
 func erase(r *http.Request) (Wallet, error)    { return call(r, wallets, Erase{}, nil) }
 
 func create(r *http.Request) (Create, error) {
-	seats, badSeats := number(r, "seats", 1, maxSeats)
-	price, badPrice := number(r, "price", 0, maxCents)
+	seats, badSeats := number(r, "seats", 1, maxSeats, ErrSeats)
+	price, badPrice := number(r, "price", 0, maxCents, ErrPrice)
 	return call(r, events, Create{int(seats), price}, cmp.Or(badSeats, badPrice))
 }
 
 func buy(r *http.Request) (Order, error) {
-	seat, err := number(r, "seat", 0, maxSeats-1)
+	seat, err := number(r, "seat", 0, maxSeats-1, ErrSeat)
 	return call(r, events, Buy{int(seat), r.FormValue("wallet")}, err)
 }
 
 func deposit(r *http.Request) (Wallet, error) {
-	cents, err := number(r, "cents", 1, maxCents)
+	cents, err := number(r, "cents", 1, maxCents, ErrCents)
 	return call(r, wallets, Deposit{cents}, err)
 }
 
@@ -95,10 +94,10 @@ func audience(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-func number(r *http.Request, name string, least, most int64) (int64, error) {
+func number(r *http.Request, name string, least, most int64, invalid error) (int64, error) {
 	n, err := strconv.ParseInt(cmp.Or(r.PathValue(name), r.FormValue(name)), 10, 64)
 	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("%w %s: use an integer from %d to %d", ErrInvalid, name, least, most)
+		return 0, invalid
 	}
 	return n, nil
 }
@@ -111,10 +110,10 @@ func call[S, R any, Q banyan.Query[S, R]](r *http.Request, kind *place.Kind[S], 
 	return banyan.Call(r.Context(), kind.Of(r.PathValue(kind.Name())), m, service.Once(r))
 }
 
-func peek[S any](r *http.Request, kind *place.Kind[S]) (S, error) {
+func peek[S any](r *http.Request, kind *place.Kind[S], missing error) (S, error) {
 	state, found, err := kind.Peek(r.Context(), r.PathValue(kind.Name()))
 	if err == nil && !found {
-		err = fmt.Errorf("the %s %w", kind.Name(), ErrNotFound)
+		err = missing
 	}
 	return state, err
 }

@@ -5,7 +5,6 @@ package shop
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -74,8 +73,13 @@ const (
 
 // The errors of the shop. Like the names of messages, theirs are stored in replies and posts, and must not change.
 var (
-	ErrInvalid    = service.Error("tickets_invalid", 400, "invalid")
-	ErrNotFound   = service.Error("tickets_not_found", 404, "does not exist")
+	ErrSeats      = service.Error("tickets_seats", 400, "invalid seats: use an integer from 1 to 10^6")
+	ErrSeat       = service.Error("tickets_seat", 400, "invalid seat: use an integer from 0")
+	ErrPrice      = service.Error("tickets_price", 400, "invalid price: use an integer from 0 to 10^12")
+	ErrCents      = service.Error("tickets_cents", 400, "invalid cents: use an integer from 1 to 10^12")
+	ErrNoEvent    = service.Error("tickets_not_found", 404, "the event does not exist")
+	ErrNoWallet   = service.Error("tickets_no_wallet", 404, "the wallet does not exist")
+	ErrNoSeat     = service.Error("tickets_no_seat", 404, "the seat does not exist")
 	ErrExists     = service.Error("tickets_exists", 409, "the event exists with other values")
 	ErrTaken      = service.Error("tickets_taken", 422, "the seat is taken")
 	ErrWalletFull = service.Error("tickets_wallet_full", 422, "the balance would exceed its limit")
@@ -96,7 +100,7 @@ func init() {
 // Call accepts a repeat with the same values, which changes nothing.
 func (m Create) Call(e *Event, _ *banyan.Self) (Create, error) {
 	if e.Seats != 0 && m != (Create{e.Seats, e.Price}) {
-		return Create{}, fmt.Errorf("%w: %d seats at %d cents", ErrExists, e.Seats, e.Price)
+		return Create{}, ErrExists
 	}
 	e.Seats, e.Price = m.Seats, m.Price
 	return m, nil
@@ -108,9 +112,9 @@ func (e *Event) checkSeat(seat int) error {
 	_, sold := e.Sold.Get(seat)
 	switch {
 	case e.Seats == 0:
-		return fmt.Errorf("the event %w", ErrNotFound)
+		return ErrNoEvent
 	case seat < 0 || seat >= e.Seats:
-		return fmt.Errorf("the seat %w: use a number from 0 to %d", ErrNotFound, e.Seats-1)
+		return ErrNoSeat
 	case held || sold:
 		return ErrTaken
 	}
@@ -120,7 +124,7 @@ func (e *Event) checkSeat(seat int) error {
 // Call returns the new balance.
 func (m Deposit) Call(w *Wallet, _ *banyan.Self) (Wallet, error) {
 	if m.Cents > maxBalance-w.Cents {
-		return Wallet{}, fmt.Errorf("%w of %d cents", ErrWalletFull, int64(maxBalance))
+		return Wallet{}, ErrWalletFull
 	}
 	w.Cents += m.Cents
 	w.Open = true

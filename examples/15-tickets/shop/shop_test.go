@@ -116,9 +116,9 @@ func TestContract(t *testing.T) {
 			{"POST /events/gala/seats/0/buy?wallet=ann", "", 200, `"order":3`}, // nor can ann, now
 
 			{"PUT /events/gala?seats=10&price=30", "", 200, ""},
-			{"PUT /events/gala?seats=11&price=30", "", 409, "10 seats at 30 cents"},
-			{"PUT /events/gala?seats=10&price=31", "q", 409, "10 seats at 30 cents"},
-			{"PUT /events/gala?seats=10&price=31", "q", 409, "10 seats at 30 cents"},
+			{"PUT /events/gala?seats=11&price=30", "", 409, "exists with other values"},
+			{"PUT /events/gala?seats=10&price=31", "q", 409, "exists with other values"},
+			{"PUT /events/gala?seats=10&price=31", "q", 409, "exists with other values"},
 		})
 		c.Pass(2 * time.Minute) // a sold seat does not expire
 		play(t, c, []exchange{
@@ -148,7 +148,7 @@ func TestInvalidRequests(t *testing.T) {
 			{"GET /events/%ff", "", 400, "invalid key"},
 			{"POST /events/gala/seats/0/buy?wallet=ann", "", 404, "event does not exist"},
 			{"PUT /events/gala?seats=10&price=0", "", 200, ""},
-			{"POST /events/gala/seats/10/buy?wallet=ann", "k", 404, "from 0 to 9"},
+			{"POST /events/gala/seats/10/buy?wallet=ann", "k", 404, "seat does not exist"},
 			{"POST /events/gala/seats/-1/buy?wallet=ann", "", 400, "invalid seat"},
 			{"POST /events/gala/seats/x/buy?wallet=ann", "", 400, "invalid seat"},
 			{"POST /events/gala/seats/0/buy", "", 400, "invalid key"},

@@ -28,7 +28,10 @@ var plans = map[string]struct{ base, perUnit int64 }{"basic": {1000, 1}, "pro": 
 
 // The errors of the service, with their HTTP statuses.
 var (
-	ErrInvalid   = service.Error("billing_invalid", http.StatusBadRequest, "invalid")
+	ErrInvalid   = service.Error("billing_invalid", http.StatusBadRequest, "invalid request body")
+	ErrPlan      = service.Error("billing_plan", http.StatusBadRequest, "invalid plan: use basic or pro")
+	ErrContact   = service.Error("billing_contact", http.StatusBadRequest, "invalid email or slug: both are required")
+	ErrUnits     = service.Error("billing_units", http.StatusBadRequest, "invalid units: use a positive integer within the limit")
 	ErrSuspended = service.Error("billing_suspended", http.StatusPaymentRequired, "the account is suspended")
 	ErrNotFound  = service.Error("billing_not_found", http.StatusNotFound, "the account does not exist")
 	ErrExists    = service.Error("billing_exists", http.StatusConflict, "the account exists with other values")
@@ -61,9 +64,9 @@ func (m SignUp) Call(a *Account, self *banyan.Self) (string, error) {
 	m.Email, m.Slug = strings.ToLower(m.Email), strings.ToLower(m.Slug)
 	switch _, known := plans[m.Plan]; {
 	case !known:
-		return "", fmt.Errorf("%w plan: use basic or pro", ErrInvalid)
+		return "", ErrPlan
 	case !strings.Contains(m.Email, "@") || m.Slug == "" || max(len(m.Email), len(m.Slug)) > maxText:
-		return "", fmt.Errorf("%w email or slug: both are required, with up to %d bytes", ErrInvalid, maxText)
+		return "", ErrContact
 	case m == SignUp{a.Email, a.Slug, a.Plan}:
 		return a.Status, nil
 	case a.exists():
@@ -89,7 +92,7 @@ func (m Record) Call(a *Account, self *banyan.Self) (int64, error) {
 	case a.Status == "suspended":
 		return 0, ErrSuspended
 	case m.Units < 1 || m.Units > maxUnits-a.Units:
-		return 0, fmt.Errorf("%w units: use an integer from 1 to %d", ErrInvalid, maxUnits-a.Units)
+		return 0, ErrUnits
 	case wait > burst*time.Second/rate:
 		return 0, ErrRate // a 429 is not stored for the idempotency key
 	}

@@ -51,7 +51,7 @@ func invalidBody(err error) error {
 	if _, large := errors.AsType[*http.MaxBytesError](err); large {
 		return err
 	}
-	return fmt.Errorf("%w body: %w", ErrInvalid, err)
+	return fmt.Errorf("%w: %w", ErrInvalid, err)
 }
 
 func erase(r *http.Request) (bool, error) {

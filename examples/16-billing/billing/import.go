@@ -59,6 +59,6 @@ func importCSV(r *http.Request) (Imported, error) {
 
 // rejected reports whether the record itself is the cause of an error.
 func rejected(err error) bool {
-	return errors.Is(err, ErrInvalid) || errors.Is(err, ErrExists) ||
+	return errors.Is(err, ErrPlan) || errors.Is(err, ErrContact) || errors.Is(err, ErrExists) ||
 		errors.Is(err, place.ErrTaken) || errors.Is(err, place.ErrInvalidEntityKey)
 }

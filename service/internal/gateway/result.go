@@ -82,7 +82,12 @@ func (r *gatewayRequest) result(value any, err error) any {
 // classify judges an error as Answer does.
 func (r *gatewayRequest) classify(err error) gatewayFailure {
 	if run, ok := err.(exposed.RunFailure); ok { // it is final, whatever has caused it
-		return gatewayFailure{Class: classRefused, Code: outcome.RegisteredName(run.Err), Message: outcome.PublicText(run.Err),
+		o := outcome.Of(run.Err)
+		if o.Status >= http.StatusInternalServerError { // its text would suggest a retry
+			o.Text = outcome.Undeclared
+		}
+		outcome.Log(o, run.Err)
+		return gatewayFailure{Class: classRefused, Code: outcome.RegisteredName(run.Err), Message: o.Text,
 			Reason: dist.ReasonTerm(run.Err)}
 	}
 	if errors.Is(err, errors.ErrUnsupported) && errors.Is(err, banyan.ErrNotDelivered) { // once, but no receipts
@@ -92,6 +97,9 @@ func (r *gatewayRequest) classify(err error) gatewayFailure {
 		return gatewayFailure{Class: classUnavailable, Message: "the wait has ended without a result"}
 	}
 	o := outcome.Of(err)
+	if o.IsUndeclared() && !r.runsHandler() { // Banyan itself has refused an argument
+		return gatewayFailure{Class: classInvalid, Code: o.Code, Message: err.Error()}
+	}
 	outcome.Log(o, err)
 	f := gatewayFailure{Class: r.classOf(err, o), Code: o.Code, Message: o.Text, RetryAfter: o.Pause}
 	if f.Class == classRefused {
@@ -114,6 +122,8 @@ func (r *gatewayRequest) classOf(err error, o outcome.Outcome) failureClass {
 		return classInternal
 	case o.Status == http.StatusServiceUnavailable && r.onlyReads():
 		return classUnavailable
+	case o.IsUndeclared():
+		return classRefused
 	case o.Maybe, o.Status == http.StatusServiceUnavailable && !noEffect:
 		return classUnknown
 	case o.Status == http.StatusServiceUnavailable:

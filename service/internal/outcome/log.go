@@ -42,8 +42,11 @@ func (f *failureLog) log(o Outcome, err error) {
 	if o.Status == http.StatusInternalServerError {
 		level = slog.LevelError
 	}
-	cmp.Or(f.logger.Load(), slog.Default()).Log(context.Background(), level, "request failed",
-		"status", o.Status, "error", err, "suppressed", skipped)
+	attrs := []any{"status", o.Status, "error", err, "suppressed", skipped}
+	if o.IsUndeclared() {
+		attrs = append(attrs, "remedy", "declare it with service.Error if it is meant for the client")
+	}
+	cmp.Or(f.logger.Load(), slog.Default()).Log(context.Background(), level, "request failed", attrs...)
 }
 
 // LogTo sends the errors of Log to a logger, until stop is called.

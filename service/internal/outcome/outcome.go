@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -30,7 +28,11 @@ type Outcome struct {
 	Expected  bool          // there is nothing to log
 }
 
-const InternalError = "internal error"
+const (
+	InternalError = failure.TextInternal
+	// Undeclared stands for the text of an error that the program has not declared.
+	Undeclared = "the request failed"
+)
 
 // Has reports whether err wraps an E.
 func Has[E error](err error) bool {
@@ -41,7 +43,7 @@ func Has[E error](err error) bool {
 // Of turns the verdict on an error into a status.
 func Of(err error) Outcome {
 	v := placeHooks.Classify(err)
-	if Has[*banyan.ProcessError](err) || v.ReportsExit(err) { // its reason may be the fault of another message
+	if Has[*banyan.ProcessError](err) || v.Exit { // its reason may be the fault of another message
 		return failureOutcome(err, v)
 	}
 	o, refused := refusal(err, v)
@@ -74,12 +76,13 @@ func failureOutcome(err error, v failure.Verdict) Outcome {
 	case v.Class == failure.Internal:
 		return Outcome{Status: http.StatusInternalServerError, Maybe: v.Maybe, Text: v.Text}
 	}
-	return PlainRefusal(err)
+	// It may be an I/O error or a timeout that has lost its type, so it does not prove that nothing has happened.
+	return Outcome{Status: http.StatusUnprocessableEntity, Maybe: true, Text: Undeclared}
 }
 
-// PlainRefusal is the outcome of an error of the program that has no status.
-func PlainRefusal(err error) Outcome {
-	return Outcome{Status: http.StatusUnprocessableEntity, Text: PublicText(err), Expected: true}
+// IsUndeclared reports whether the outcome is that of an error of the program that has no status.
+func (o Outcome) IsUndeclared() bool {
+	return o.Status == http.StatusUnprocessableEntity && !o.Expected
 }
 
 // IsRefusal reports whether an error is known to be the fault of the request.
@@ -93,12 +96,13 @@ func refusal(err error, v failure.Verdict) (Outcome, bool) {
 	declared := v.Declared(err)
 	large, _ := errors.AsType[*http.MaxBytesError](err)
 	status, text := http.StatusUnprocessableEntity, ""
+	public := ""
+	if v.Class == failure.Refusal {
+		public = v.Text
+	}
 	switch {
 	case declared != nil:
-		status, text = declared.Status, PublicText(err)
-		if v.Private {
-			text = declared.Text
-		}
+		status, text = declared.Status, declared.Text // what wraps it may quote anything
 	case large != nil:
 		status, text = http.StatusRequestEntityTooLarge, fmt.Sprintf("the request body exceeds %d bytes", large.Limit)
 	case errors.Is(err, dist.ErrTooLarge) && errors.Is(err, banyan.ErrNotDelivered):
@@ -109,12 +113,10 @@ func refusal(err error, v failure.Verdict) (Outcome, bool) {
 		status, text = http.StatusRequestTimeout, ErrSlowBody.Error()
 	case errors.Is(err, place.ErrInvalidKey):
 		status, text = http.StatusBadRequest, invalidKeyText
-	case errors.Is(err, place.ErrInvalidEntityKey) && strings.Contains(err.Error(), "the id of a run"):
-		status, text = http.StatusBadRequest, "invalid id: use 1 to 128 bytes of UTF-8"
 	case errors.Is(err, place.ErrInvalidEntityKey):
-		status, text = http.StatusBadRequest, "invalid key: use 1 to 200 bytes of UTF-8"
+		status, text = http.StatusBadRequest, cmp.Or(public, "invalid key: use 1 to 200 bytes of UTF-8")
 	case errors.Is(err, place.ErrTaken):
-		status, text = http.StatusConflict, cmp.Or(takenText.FindString(err.Error()), place.ErrTaken.Error())
+		status, text = http.StatusConflict, cmp.Or(public, place.ErrTaken.Error())
 	case errors.Is(err, place.ErrNoEntity):
 		status, text = http.StatusNotFound, place.ErrNoEntity.Error()
 	case errors.Is(err, place.ErrNoEntry):
@@ -129,26 +131,14 @@ func refusal(err error, v failure.Verdict) (Outcome, bool) {
 		status, text = http.StatusBadRequest, "invalid cursor or limit"
 	case errors.Is(err, place.ErrKeyReused):
 		text = place.ErrKeyReused.Error()
-	case v.Class == failure.Refusal && v.Text != "":
-		text = v.Text
+	case public != "":
+		text = public
+	case v.Class == failure.Refusal && errors.Is(err, workflow.ErrCanceled):
+		text = workflow.ErrCanceled.Error()
+	case v.Class == failure.Refusal && errors.Is(err, workflow.ErrTimeout):
+		text = workflow.ErrTimeout.Error()
 	default:
 		return Outcome{}, false
 	}
 	return Outcome{Status: status, Text: text, Throttled: declared != nil && declared.Temporary(), Expected: true}, true
-}
-
-var (
-	// callPrefix matches what a banyan.OpError puts before its cause.
-	callPrefix = regexp.MustCompile(`\b(?:call|cast|send)(?: \S+)? \(\S+\): `)
-	takenText  = regexp.MustCompile(`index "[^"]+": the value is taken`)
-	pid        = regexp.MustCompile(`<[^<>\s]+@[^<>\s]+\.\d+\.\d+/\d+>`)
-)
-
-// PublicText is the text of a program's own error, without what the runtime has added to it.
-func PublicText(err error) string {
-	text := failure.Unmarked(err.Error())
-	if Has[*banyan.OpError](err) || pid.MatchString(text) {
-		text = callPrefix.ReplaceAllString(text, "")
-	}
-	return pid.ReplaceAllString(text, "process")
 }

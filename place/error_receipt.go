@@ -12,17 +12,34 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/plaintext"
-	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// This file is for errors that are known only by their text: those of receipts that were stored without a class, those
-// of Erlang, and those that a handler has flattened.
+// A receipt that was stored without a class has only the text of its error. It must answer as it did then, so this is
+// the one place where a text is judged.
 
-// verdictOfText judges an error that has come without a verdict, as if it wrapped the errors that it mentions.
+// classOfReceipt returns the class for the stored error err: the one that was stored with it, if there is any.
+func classOfReceipt(err error, stored []byte) []byte {
+	if len(stored) > 0 {
+		return stored
+	}
+	v := verdictOfText(err.Error())
+	if _, _, marked := cutRetryMark(err.Error()); marked {
+		return v.Encode()
+	}
+	// Its code may say more than its text.
+	errclass.Set(err, v.Encode())
+	v = verdictOf(err)
+	if isAny(err, unknownOutcomes...) {
+		v.Doubt = failure.AlwaysDoubt
+	}
+	return v.Encode()
+}
+
+// verdictOfText judges a text as if it wrapped the errors that it mentions.
 func verdictOfText(text string) failure.Verdict {
 	if v, _, marked := cutRetryMark(text); marked {
 		return v
@@ -46,8 +63,8 @@ func verdictOfText(text string) failure.Verdict {
 		}
 	}
 	err := cmp.Or(errors.Join(causes...), errors.New("refused"))
-	switch io := failure.OfIOText(text); {
-	case failure.MentionsCodec(text):
+	switch io := ioClassOfText(text); {
+	case mentionsCodec(text):
 		err = errors.Join(err, codecError{err})
 	case io == failure.Unavailable:
 		err = failure.MarkUnavailable.Wrap(err)
@@ -58,27 +75,6 @@ func verdictOfText(text string) failure.Verdict {
 		err = Temporary(err)
 	}
 	return verdictOf(err)
-}
-
-// portable returns a handler's error such that it stays temporary where only its text arrives. It adds a mark to the
-// text of an error that only its type gives away.
-func portable(err error) error {
-	form, ok := typereg.Errors()
-	here := classify(err)
-	if !ok || !here.Temporary {
-		return err
-	}
-	switch there := classify(form.Error(form.Term(err))); {
-	case there.Temporary:
-		return err
-	case isMarkedTemporary(err):
-		return failure.MarkTemporary.Wrap(err)
-	case here.Class == failure.Unavailable:
-		return failure.MarkUnavailable.Wrap(err)
-	case here.Class == failure.Internal:
-		return failure.MarkInternal.Wrap(err)
-	}
-	return err
 }
 
 // retryMark begins the text of the answer to a post, unless that is a plain failure. A number follows: the delay in
@@ -105,12 +101,4 @@ func cutRetryMark(text string) (v failure.Verdict, rest string, found bool) {
 		return failure.Verdict{}, text, false
 	}
 	return failure.Verdict{Directive: failure.Directive{Permanent: n < 0, After: time.Duration(max(n, 0))}}, rest, true
-}
-
-// warnOfFlattened logs the first error of a handler on this node that only its text shows to be one of I/O.
-func (p *Placer) warnOfFlattened(name string, err error) {
-	if !p.flattenedLogged.Load() && classify(err).Flattened && !p.flattenedLogged.Swap(true) {
-		logqueue.Of(p.node).Warn("I/O error was recognized only by its text", "name", name, "error", err,
-			"remedy", "wrap it with %w instead of %v, or mark it with place.Temporary")
-	}
 }

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package failure
+package place
 
 import (
 	"regexp"
 	"strings"
+	"sync"
+
+	"github.com/banyan-go/banyan/internal/failure"
 )
 
-// An error of I/O has no type if the program has formatted it with %v, or if its library declares none. Only the
-// patterns then apply that a program is unlikely to produce on its own.
+// These patterns are those by which a receipt without a class was judged when it was stored: see error_receipt.go.
+// They must not change, and apply to no other error.
 
-// clausePattern matches a text in which a clause begins with one of some patterns. It tries only the beginnings, since
-// it runs for every refusal.
+// clausePattern matches a text in which a clause begins with one of some patterns.
 type clausePattern struct {
 	begins   *regexp.Regexp
 	sqlState *regexp.Regexp // which ends a clause; may be nil
@@ -50,12 +52,16 @@ const (
 		`chdir|readdirent|readlink|fork/exec|rename|link|symlink`
 )
 
-// These match what the standard library and database drivers print: an operation with its object, or a prefix.
-var (
-	// misconfigured errors come wrapped in transient ones.
-	misconfigured = clauses(`x509: `, `tls: `, `unsupported protocol scheme "`)
+type errorPatterns struct {
+	misconfigured, transient, lasting, bareTransient, bareLasting, codecFailure clausePattern
+}
 
-	transient = clauses(
+// storedPatterns are compiled on demand, since few programs ever read such a receipt.
+var storedPatterns = sync.OnceValue(func() (p errorPatterns) {
+	// misconfigured errors come wrapped in transient ones.
+	p.misconfigured = clauses(`x509: `, `tls: `, `unsupported protocol scheme "`)
+
+	p.transient = clauses(
 		`(?:dial|read|write|accept|proxyconnect|readfrom|writeto) (?:tcp|udp|unix)\w*[ :]`,
 		`(?:connect|read|write)(?: \S+)?: (?:`+networkErrnos+`)`,
 		`lookup \S+(?: on \S+:|: no such host)`,
@@ -68,23 +74,21 @@ var (
 		`Error (?:1040|1205|1213)(?: \(\w{5}\))?: `,
 		`rpc error: code = (?:Unavailable|DeadlineExceeded|ResourceExhausted|Aborted) desc`).orSQLState(`(?:08|40|53|55P|57)\w+`)
 
-	lasting = clauses(
+	p.lasting = clauses(
 		`(?:`+fileOperations+`) (?:/|\.\.?/|[A-Z]:\\)\S*(?: \S+)?: `,
 		`(?:`+fileOperations+`) \S*[./]\S*(?: \S+)?: (?:permission denied|file exists|file already closed|(?:is|not) a directory)`,
 		`(?:`+fileOperations+`) \S+(?: \S+)?: (?:`+fileErrnos+`)`,
 		`listen (?:tcp|udp|unix)\w*[ :]`, `exec: "`, `exit status \d+`+endOfClause,
 		`(?:sql|sql/driver|pq|redis): `, `Error \d{4} \(\w{5}\): `,
 		`rpc error: code = \w+ desc`).orSQLState(`\w{5}`)
-)
 
-// These match words that a program may well say itself, so they apply only to an error without a verdict.
-var (
-	bareTransient = clauses(`(?:` + networkErrnos + `|EOF)` + endOfClause)
-	bareLasting   = clauses(`(?:` + fileErrnos + `)` + endOfClause)
-	codecFailure  = clauses(`its state cannot be saved: `, `the stored state cannot be read`,
+	p.bareTransient = clauses(`(?:` + networkErrnos + `|EOF)` + endOfClause)
+	p.bareLasting = clauses(`(?:` + fileErrnos + `)` + endOfClause)
+	p.codecFailure = clauses(`its state cannot be saved: `, `the stored state cannot be read`,
 		`(?:post|job|post \S+): \S+ cannot be saved: `, `place: Once cannot compare`, `the stored data is damaged`,
 		`place: remind "[^"]*": field `)
-)
+	return p
+})
 
 // searchable shortens a text in its middle, because the cause of an error comes last.
 func searchable(text string) string {
@@ -95,68 +99,20 @@ func searchable(text string) string {
 	return text
 }
 
-// OfFlattenedIO is OfIO, also for an error that has no type. flattened says that the program has formatted it with
-// %v.
-func OfFlattenedIO(err error) (class Class, flattened bool) {
-	text := searchable(err.Error())
-	class = OfIO(err)
-	var pattern clausePattern
-	switch {
-	case class == Unavailable && misconfigured.matches(text): // package tls has errors without a type
-		return Internal, false
-	case class != Refusal:
-		return class, false
-	case misconfigured.matches(text):
-		class, pattern = Internal, misconfigured
-	case transient.matches(text):
-		class, pattern = Unavailable, transient
-	case lasting.matches(text):
-		class, pattern = Internal, lasting
-	default:
-		return Refusal, false
-	}
-	for e := range Causes(err) {
-		if pattern.begins.MatchString(searchable(e.Error())) { // such as sql.ErrNoRows
-			return class, false
-		}
-	}
-	return class, true
-}
-
-// MentionsIO reports whether a text may have paths, addresses or statements.
-func MentionsIO(text string) bool { return OfIOText(text) != Refusal }
-
-// QuotesIO reports whether the text that err adds to the errors that it wraps is that of an I/O error.
-func QuotesIO(err error, wrapped []error) bool {
-	var own strings.Builder
-	rest := err.Error()
-	for _, cause := range wrapped {
-		if cause == nil {
-			continue
-		}
-		if before, after, found := strings.Cut(rest, cause.Error()); found {
-			own.WriteString(before)
-			rest = after
-		}
-	}
-	text := searchable(own.String() + rest)
-	return misconfigured.matches(text) || transient.matches(text) || lasting.matches(text)
-}
-
-// OfIOText is OfIO for an error that has come without a verdict.
-func OfIOText(text string) Class {
+// ioClassOfText is failure.OfIO for a text.
+func ioClassOfText(text string) failure.Class {
+	p := storedPatterns()
 	text = searchable(text)
 	switch {
-	case misconfigured.matches(text):
-		return Internal
-	case strings.Contains(text, string(MarkUnavailable)), transient.matches(text), bareTransient.matches(text):
-		return Unavailable
-	case strings.Contains(text, string(MarkInternal)), lasting.matches(text), bareLasting.matches(text):
-		return Internal
+	case p.misconfigured.matches(text):
+		return failure.Internal
+	case strings.Contains(text, string(failure.MarkUnavailable)), p.transient.matches(text), p.bareTransient.matches(text):
+		return failure.Unavailable
+	case strings.Contains(text, string(failure.MarkInternal)), p.lasting.matches(text), p.bareLasting.matches(text):
+		return failure.Internal
 	}
-	return Refusal
+	return failure.Refusal
 }
 
-// MentionsCodec reports whether the text of an error without a verdict is about a value that cannot be encoded or
-// decoded.
-func MentionsCodec(text string) bool { return codecFailure.matches(searchable(text)) }
+// mentionsCodec reports whether a text is about a value that cannot be encoded or decoded.
+func mentionsCodec(text string) bool { return storedPatterns().codecFailure.matches(searchable(text)) }
