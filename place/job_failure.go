@@ -42,16 +42,19 @@ func reportedError(job store.Item, result jobResult) error {
 	return err
 }
 
-// doubtAfter returns whether a job may have taken effect, once an attempt has had a result.
+// doubtAfter returns whether a job may have taken effect, once an attempt has had a result. No error rules that out.
 func (r *jobRunner) doubtAfter(p dueJob, result jobResult) store.Doubt {
-	answered := result.State == runExpired || result.State == runFailed && result.Setback.Final
-	ofEarlierRelease := p.Doubt == store.UnknownDoubt && p.Failed != 0
-	// The last holder may have begun an attempt without a note, and a restore forgets the attempts since its backup.
-	unrecorded := p.Inherited || p.FirstDue < r.o.p.restored
-	if !answered || p.Doubt == store.InDoubt || ofEarlierRelease || unrecorded {
+	if result.State != runExpired && !result.Setback.Unattempted {
 		return store.InDoubt
 	}
-	return store.NoDoubt
+	// The last holder may have begun an attempt without a note, and a restore forgets the attempts since its backup.
+	if p.Inherited || p.FirstDue < r.o.p.restored {
+		return store.InDoubt
+	}
+	if first := p.Doubt == store.UnknownDoubt && p.Failed == 0; first || p.Doubt == store.Unattempted {
+		return store.Unattempted
+	}
+	return store.InDoubt
 }
 
 // giveUp reports a job to its sender, or else makes it a dead letter.

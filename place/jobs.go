@@ -233,7 +233,6 @@ type runningJob struct {
 	added      positions
 	trail      *calltrail.Attempt
 	log        *addlog.Attempt
-	timedOut   bool // set when the attempt has ended
 
 	// These are for StepsOf, and are not set in the context of a step.
 	office    *office

@@ -5,7 +5,6 @@ package place
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -88,15 +87,12 @@ func retryAfter(err error, d time.Duration) error {
 // RetryAfter is retryAfter for the job of a workflow.
 func (internals) RetryAfter(err error, d time.Duration) error { return retryAfter(err, d) }
 
-// NotNow wraps err to report that an attempt had no effect, for example because a provider responded with HTTP
+// NotNow wraps err to request another attempt later, for example because a provider responded with HTTP
 // 429. The job, workflow step, post or reminder is retried after d, with a minimum of 100 ms. It keeps its IDs,
 // and the attempt does not count toward [MaxAttempts]. Use [Deadline] to limit how long a job is retried this way.
 // NotNow returns nil if err is nil.
 //
-// NotNow describes only the current attempt, and only the function that calls it. The work is still in doubt,
-// meaning that it may have taken effect, if an earlier attempt was in doubt, if err is an error such as a timeout,
-// or if the attempt has added a post or a job. A step that passes on a NotNow error from a process that it called
-// is also in doubt.
+// Like any error, it does not prove that the attempt has had no effect.
 //
 // If the handler of a call returns the error, it is also [Temporary], and service.Answer sends d in the Retry-After
 // header. A job that has made progress, and whose next run is to do more, returns [Continue] instead.
@@ -164,9 +160,7 @@ func setbackOf(err error) retry.Setback {
 		s.Full = wraps(err, ErrOutboxFull)
 		s.Blocked = s.NotNow || s.Full || wraps(err, failure.ErrOffline)
 	}
-	_, unattempted := err.(unattemptedError)
-	answered := !v.Temporary && !v.OtherBuild || slices.ContainsFunc(own, func(mark *directedError) bool { return mark.notNow })
-	s.Final = unattempted || answered && !v.InDoubt()
+	_, s.Unattempted = err.(unattemptedError)
 	return s
 }
 

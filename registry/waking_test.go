@@ -196,7 +196,7 @@ func TestConnectionWakesStep(t *testing.T) {
 	testWaking(t, func(s *commands) waiting { return inStep(s.send) })
 }
 
-func TestConnectionWakesStepThatIsNotInDoubt(t *testing.T) {
+func TestConnectionWakesStepWithADelay(t *testing.T) {
 	testWaking(t, func(s *commands) waiting {
 		return inStep(func(ctx context.Context, key string) error {
 			err := s.send(ctx, key)
@@ -274,7 +274,7 @@ func init() {
 }
 
 // The job is that of docs/connections.md.
-func TestCommandThatExpiresOfflineIsNotInDoubt(t *testing.T) {
+func TestCommandExpiresOffline(t *testing.T) {
 	job := place.Jobs("command", func(ctx context.Context, key string) error {
 		_, err := banyan.Call(ctx, sessions.Of(key), identify{})
 		if errors.Is(err, registry.ErrOffline) {
@@ -291,7 +291,7 @@ func TestCommandThatExpiresOfflineIsNotInDoubt(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Pass(12 * time.Second)
-		if o, _, err := kind.Peek(c.On(0), key); err != nil || len(o.Outcomes) != 1 || o.Outcomes[0] != (outcome{Expired: true}) {
+		if o, _, err := kind.Peek(c.On(0), key); err != nil || len(o.Outcomes) != 1 || o.Outcomes[0] != (outcome{Expired: true, Maybe: true}) {
 			t.Errorf("got %+v: %v", o, err)
 		}
 	}, sessions, job, kind, servicetest.FewShards())

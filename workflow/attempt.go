@@ -71,6 +71,7 @@ func (a activity[I, O]) run(r *Run, e entry) (O, error) {
 		r.checkPolicy(e, a.policy)
 	}
 	for !e.finished() {
+		e.followBuild(r, a.policy.undo)
 		switch {
 		case e.State == stepWaiting:
 			e = r.awaitEntry(e)
@@ -84,6 +85,7 @@ func (a activity[I, O]) run(r *Run, e entry) (O, error) {
 			e = r.attempt(e, a.policy, a.bind(r, e, a.storedInput(r, e)))
 		}
 	}
+	r.undoFailed(e)
 	return resultOf[O](r, e)
 }
 
@@ -253,7 +255,7 @@ func (x *execution) fail(e *entry, p policy, s setback, log *addlog.Attempt) {
 	next := p.retries(*e).Next(id, e.history(), how, time.Now())
 	x.scheduler.Decided(id, how, next)
 	e.recordAttempt(now(), guard.ErrorText(s.err))
-	e.fail(s, how, next)
+	e.fail(s, next)
 	if e.State != stepWaiting {
 		return
 	}
@@ -270,7 +272,7 @@ func (x *execution) fail(e *entry, p policy, s setback, log *addlog.Attempt) {
 // expire gives up a step whose deadline has passed, and returns the changed entry.
 func (x *execution) expire(e entry) entry {
 	// A restore forgets the attempts since its backup, and this step gets no other to find out about them.
-	e.Uncertain = e.Uncertain || e.Started < x.scheduler.RestoredAt()
+	e.Uncertain = e.inDoubt() || e.Started < x.scheduler.RestoredAt()
 	var code string
 	if last := e.Outcome.Failure; last != nil {
 		code = placeHooks.DeclaredCode(last.err())
@@ -323,7 +325,7 @@ func (r *Run) admit(e entry) placehook.Slot {
 	ctx, cancel := e.withDeadline(r.x.ctx)
 	defer cancel()
 	slot, err := r.x.scheduler.Admit(ctx)
-	if err == nil && e.State == stepNew && r.pass.mode == forward && r.journalIsFull() { // parallel steps have filled it
+	if err == nil && e.State == stepNew && r.pass.mode == forward && !r.undoing && r.journalIsFull() { // parallel steps have filled it
 		slot.Release()
 		r.faultOfLimit(e.Name)
 	}
@@ -366,11 +368,12 @@ func (r *Run) begin(e *entry, p policy) bool {
 	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive || e.Deadline != 0 || p.limit.Name != "" {
 		x.journal.commit()
 	}
-	if !x.mayContinue() || e.isOverdue() {
-		e.State = stepReady
+	e.State = stepReady // an interruption must not count this attempt
+	if !x.mayContinue() || e.isOverdue() || r.interrupted(e) {
 		return false
 	}
-	return !r.interrupted(e)
+	e.State = stepRunning
+	return true
 }
 
 func (x *execution) firstAttempt() bool {

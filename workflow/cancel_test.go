@@ -121,9 +121,9 @@ func TestCancelOfFailingStep(t *testing.T) {
 	})
 	runCluster(t, 1, func(c *servicetest.Cluster) {
 		for how, effects := range map[string]string{
-			"certainly":    "a tell -tellTELL -aA",
+			"plain error":  "a ship tell -tellTELL -aA",
 			"in doubt":     "a ship tell -tellTELL -aA",
-			"with an undo": "a ship tell -tellTELL -with an undoSHIP -aA",
+			"with an undo": "a -with an undo tell -tellTELL -aA",
 		} {
 			fixed.Store(false)
 			must(t, flow.Start(c.On(0), how, how))
@@ -191,7 +191,7 @@ func TestCancelAndRetryOfLargeRun(t *testing.T) {
 		}
 		return false, place.NotNow(errBroke, time.Hour)
 	}
-	undo := workflow.Undo(func(context.Context, []byte, bool) error { undone.Add(1); return nil })
+	undo := workflow.Undo(func(context.Context, []byte, string, *bool) error { undone.Add(1); return nil })
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
 		_, err := addInParallel(r, branches, func(r *workflow.Run) (int, error) {
 			_, err := workflow.Step(r, "upload", pending, make([]byte, 130<<10), undo)

@@ -48,34 +48,30 @@ func infoWithStatus(t *testing.T, c *servicetest.Cluster, run workflow.Ref, want
 }
 
 func TestDeadlineEndsAStep(t *testing.T) {
-	cases := map[string]struct {
-		door    *door
-		inDoubt bool
-	}{
-		"offline":   {&door{err: registry.ErrOffline}, true},
-		"polls":     {&door{err: place.NotNow(errors.New("pending"), time.Hour)}, true},
-		"throttled": {&door{err: place.NotNow(errors.New("429"), time.Hour)}, false},
-		"fails":     {&door{err: errors.New("jammed")}, false},
-		"hangs":     {&door{}, true},
+	doors := map[string]*door{
+		"offline":   {err: registry.ErrOffline},
+		"throttled": {err: place.NotNow(errors.New("429"), time.Hour)},
+		"fails":     {err: errors.New("jammed")},
+		"hangs":     {},
 	}
 	flow := workflow.Define("visit", func(r *workflow.Run, name string) (string, error) {
-		_, err := workflow.Step(r, "open", cases[name].door.open, 0, workflow.Deadline(time.Minute), workflow.Timeout(time.Hour))
+		_, err := workflow.Step(r, "open", doors[name].open, 0, workflow.Deadline(time.Minute), workflow.Timeout(time.Hour))
 		return fmt.Sprint(errors.Is(err, context.DeadlineExceeded), " ", place.Classify(err).Maybe), nil
 	})
 	runCluster(t, 1, func(c *servicetest.Cluster) {
-		for name := range cases {
+		for name := range doors {
 			must(t, flow.Start(c.On(0), name, name))
 		}
 		c.Pass(12 * time.Minute)
-		for _, dc := range cases {
-			dc.door.online.Store(true)
+		for _, d := range doors {
+			d.online.Store(true)
 		}
 		c.Pass(2 * time.Hour)
-		for name, dc := range cases {
+		for name, d := range doors {
 			info := infoWithStatus(t, c, flow.Of(name), workflow.Completed)
 			got, err := flow.Wait(c.On(0), name)
-			if want := fmt.Sprint("true ", dc.inDoubt); err != nil || got != want || dc.door.opened.Load() != 0 {
-				t.Errorf("%s: got %q, %v and %d openings, want %q and none", name, got, err, dc.door.opened.Load(), want)
+			if want := "true true"; err != nil || got != want || d.opened.Load() != 0 {
+				t.Errorf("%s: got %q, %v and %d openings, want %q and none", name, got, err, d.opened.Load(), want)
 			}
 			if took := info.Finished.Sub(info.Started); took.Round(time.Second) != time.Minute {
 				t.Errorf("%s: the run took %v, want a minute", name, took)
@@ -108,13 +104,9 @@ func TestDeadlineCountsTheWaitForALimit(t *testing.T) {
 
 func TestOnlyARetryRenewsADeadline(t *testing.T) {
 	d := door{err: registry.ErrOffline}
-	var closed atomic.Int32
-	closeAgain := func(context.Context, int, bool) error {
-		closed.Add(1)
-		return nil
-	}
+	countClosed := workflow.UndoCall(wallets.Of("closed"), add{1})
 	flow := workflow.Define("visit", func(r *workflow.Run, _ int) (bool, error) {
-		if _, err := workflow.Step(r, "open", d.open, 0, workflow.Undo(closeAgain)); err != nil {
+		if _, err := workflow.Step(r, "open", d.open, 0, countClosed); err != nil {
 			return false, err
 		}
 		return true, workflow.Sleep(r, "stay", time.Hour)
@@ -137,17 +129,19 @@ func TestOnlyARetryRenewsADeadline(t *testing.T) {
 		must(t, run.Retry(c.On(0)))
 		c.Pass(time.Minute)
 		infoWithStatus(t, c, run, workflow.Canceled)
-		if d.opened.Load() != 1 || closed.Load() != 1 {
-			t.Errorf("the door was opened %d times and closed %d times, want once each", d.opened.Load(), closed.Load())
+		closed, err := banyan.Call(c.On(0), wallets.Of("closed"), add{})
+		must(t, err)
+		if d.opened.Load() != 1 || closed != 1 {
+			t.Errorf("the door was opened %d times and closed %d times, want once each", d.opened.Load(), closed)
 		}
-	}, flow)
+	}, flow, wallets)
 }
 
 func TestCanceledRunDoesNotWaitForAThrottledStep(t *testing.T) {
 	throttled := place.NotNow(errors.New("429"), time.Minute)
 	var undone atomic.Int32
 	undos := map[string]workflow.StepOption{
-		"Undo":     workflow.Undo(func(context.Context, int, bool) error { undone.Add(1); return nil }),
+		"Undo":     workflow.Undo(func(context.Context, int, string, *bool) error { undone.Add(1); return nil }),
 		"UndoByID": workflow.UndoByID(func(context.Context, int, string) error { undone.Add(1); return nil }),
 	}
 	model := door{err: throttled}
@@ -164,8 +158,8 @@ func TestCanceledRunDoesNotWaitForAThrottledStep(t *testing.T) {
 		}
 		model.online.Store(true)
 		c.Pass(time.Hour)
-		if model.opened.Load() != 0 || undone.Load() != 0 {
-			t.Errorf("got %d answers and %d undos, want none", model.opened.Load(), undone.Load())
+		if model.opened.Load() != 0 || undone.Load() != 2 {
+			t.Errorf("got %d answers and %d undos, want only an undo for each run", model.opened.Load(), undone.Load())
 		}
 	}, flow)
 }
@@ -177,7 +171,7 @@ func TestUndoOutlastsAnOutage(t *testing.T) {
 		reserved.Add(1)
 		return true, nil
 	}
-	release := func(context.Context, int, bool) error {
+	release := func(context.Context, int, string, *bool) error {
 		if time.Now().Unix() < outageEnds.Load() {
 			return fmt.Errorf("release: %w", syscall.ECONNREFUSED)
 		}
@@ -245,7 +239,7 @@ func init() { banyan.RegisterError("test_jammed", errJammed) }
 
 func TestRunWithTwoExpiredBranchesKeepsItsProblem(t *testing.T) {
 	d := door{err: registry.ErrOffline}
-	undo := workflow.Undo(func(context.Context, int, bool) error { return nil })
+	undo := workflow.UndoCall(wallets.Of("closed"), add{1}) // it needs the outcome
 	var calls atomic.Int32
 	flow := workflow.Define("visit", func(r *workflow.Run, _ int) (bool, error) {
 		late := []string{"front", "back"}[calls.Add(1)%2]
@@ -281,7 +275,7 @@ func TestRunWithTwoExpiredBranchesKeepsItsProblem(t *testing.T) {
 // The branch that expires parks the run, and so keeps the other from using its retry.
 func TestRetriesEndBranchesThatExpireInTurns(t *testing.T) {
 	d := door{err: registry.ErrOffline}
-	undo := workflow.Undo(func(context.Context, int, bool) error { return nil })
+	undo := workflow.UndoCall(wallets.Of("closed"), add{1}) // it needs the outcome
 	var late atomic.Value
 	late.Store("back")
 	flow := workflow.Define("visit", func(r *workflow.Run, _ int) (bool, error) {

@@ -11,7 +11,7 @@
 //   - Start a run, and get its result: [Workflow.Start], [Workflow.Wait].
 //   - Call an external system: [Step], [StepID].
 //   - Call an entity or a singleton: [Call].
-//   - Reverse a step if the run fails: [UndoByID], or [UndoCall] to call an entity.
+//   - Reverse a step if it or the run fails: [Undo], or [UndoCall] for a Call.
 //   - Wait for some time: [Sleep].
 //   - Wait for an event: [Signal], [Await], [Signal.Send].
 //   - Inspect or cancel a run: [Workflow.Of], [Ref.Get], [Ref.Cancel].
@@ -23,13 +23,13 @@
 //	const approval workflow.Signal[string] = "approval"
 //
 //	var order = workflow.Define("order", func(r *workflow.Run, o Order) (Parcel, error) {
-//		if _, err := workflow.Step(r, "charge", charge, o, workflow.UndoByID(refund)); err != nil {
+//		if _, err := workflow.Step(r, "charge", charge, o, workflow.Undo(refund)); err != nil {
 //			return Parcel{}, err
 //		}
 //		if _, err := workflow.Await(r, approval, 48*time.Hour); err != nil {
 //			return Parcel{}, err // refunds the charge
 //		}
-//		return workflow.Step(r, "ship", ship, o, workflow.UndoByID(recall))
+//		return workflow.Step(r, "ship", ship, o, workflow.Undo(recall))
 //	})
 //
 //	func main() { service.Main("shop", order) } // on every node
@@ -64,15 +64,15 @@
 //
 // # Undo steps
 //
-// If the workflow function returns an error, the run compensates: it calls the undos of its steps in reverse
-// order. [Ref.Cancel] causes such an error.
+// A step that was attempted may have taken effect, whatever it has returned. So a step that fails is undone before it
+// returns its error. If the workflow function returns an error, the run compensates: it undoes its other steps in
+// reverse order. [Ref.Cancel] causes such an error.
 //
-//	func refund(ctx context.Context, o Order, stepID string) error {
-//		return bank.RefundIfCharged(ctx, stepID)
+//	func refund(ctx context.Context, o Order, stepID string, payment *string) error {
+//		return bank.RefundIfCharged(ctx, stepID) // payment is nil if the step has failed
 //	}
 //
-// [UndoByID] runs if its step was attempted at all. [Undo] needs the result of its step, so if the outcome remains
-// unknown, the run is parked until you call [Ref.Retry] or [Ref.Settle].
+// If an undo gives up, the run is parked until you call [Ref.Retry] or [Ref.Settle].
 //
 // # Build larger workflows
 //

@@ -18,17 +18,11 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-func TestRefusalKeepsDoubtUntilSettled(t *testing.T) {
-	var w world
-	charge := func(ctx context.Context, _ string) (string, error) {
-		if workflow.Attempt(ctx) > 1 {
-			return "", place.Permanent(errBroke)
-		}
-		<-ctx.Done()
-		return "", ctx.Err()
-	}
+// An UndoCall is right only if its step has taken effect, and no error of a Step says whether it has.
+func TestStepWithUndoCallParksUntilSettled(t *testing.T) {
+	charge := func(context.Context, string) (string, error) { return "", place.Permanent(errBroke) }
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) {
-		payment, err := workflow.Step(r, "charge", charge, "charge", workflow.Timeout(time.Second), workflow.Undo(w.undo))
+		payment, err := workflow.Step(r, "charge", charge, "charge", workflow.UndoCall(wallets.Of("refunds"), add{1}))
 		if err != nil {
 			return "", err
 		}
@@ -41,13 +35,18 @@ func TestRefusalKeepsDoubtUntilSettled(t *testing.T) {
 			expectStatus(t, c, flow.Of(id), workflow.Parked, "settle the step")
 			return flow.Of(id)
 		}
+		expectOneRefund := func() {
+			t.Helper()
+			if n, err := banyan.Call(ctx, wallets.Of("refunds"), add{}); n != 1 || err != nil {
+				t.Errorf("got %d refunds, %v, want 1", n, err)
+			}
+		}
 		run := park("done")
 		for want, err := range map[string]error{
-			"no step":        run.Settle(ctx, "other", true, nil),
-			"needs a result": run.Settle(ctx, "charge", true, nil),
-			"not JSON":       run.Settle(ctx, "charge", true, json.RawMessage("p1")),
-			"no result":      run.Settle(ctx, "charge", false, json.RawMessage("1")),
-			"abandon":        run.Delete(ctx),
+			"no step":   run.Settle(ctx, "other", true, nil),
+			"not JSON":  run.Settle(ctx, "charge", true, json.RawMessage("p1")),
+			"no result": run.Settle(ctx, "charge", false, json.RawMessage("1")),
+			"abandon":   run.Delete(ctx),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want an error with %q", err, want)
@@ -61,16 +60,16 @@ func TestRefusalKeepsDoubtUntilSettled(t *testing.T) {
 		run = park("undone")
 		must(t, run.Settle(ctx, "charge", true, json.RawMessage(`"p2"`)), run.Cancel(ctx))
 		expectResult(t, ctx, flow, "undone", "", workflow.ErrCanceled)
-		w.expect(t, "-chargep2")
+		expectOneRefund()
 
 		run = park("not done")
 		must(t, run.Settle(ctx, "charge", false, nil))
 		expectStatus(t, c, run, workflow.Failed, "")
-		w.expect(t, "")
+		expectOneRefund()
 		must(t, run.Delete(ctx))
 		is(t, run.Delete(ctx), workflow.ErrNotFound)
 		park("not done")
-	}, flow)
+	}, flow, wallets)
 }
 
 func TestCodeAndJournalDisagreeAboutUndo(t *testing.T) {
@@ -112,7 +111,7 @@ func TestCodeAndJournalDisagreeAboutUndo(t *testing.T) {
 // A deploy removes a step whose attempt has timed out, and the run then fails.
 func TestRemovedStepInDoubtParks(t *testing.T) {
 	pending := func(context.Context, int) (int, error) { return 0, place.NotNow(errBroke, time.Hour) }
-	undo := workflow.Undo(func(context.Context, int, int) error { return nil })
+	undo := workflow.Undo(func(context.Context, int, string, *int) error { return nil })
 	before := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return workflow.Step(r, "pay", pending, 0, undo) })
 	after := workflow.Define("flow", func(*workflow.Run, int) (int, error) { return 0, errBroke })
 	runCluster(t, 1, func(c *servicetest.Cluster) {
@@ -120,8 +119,8 @@ func TestRemovedStepInDoubtParks(t *testing.T) {
 		must(t, before.Start(c.On(0), "a", 0))
 		expectStatus(t, c, run, workflow.Waiting, "")
 		must(t, c.Update(0, after), run.Retry(c.On(0)))
-		expectStatus(t, c, run, workflow.Parked, "may have taken effect")
-		must(t, run.Settle(c.On(0), "pay", false, nil))
+		expectStatus(t, c, run, workflow.Parked, `"pay" must be undone`)
+		must(t, run.Settle(c.On(0), "pay (undo)", true, nil))
 		expectStatus(t, c, run, workflow.Failed, "")
 	}, before)
 }
@@ -133,14 +132,14 @@ func TestDoubtMattersToOtherUndos(t *testing.T) {
 	ship := func(r *workflow.Run, attempts int) (string, error) {
 		return workflow.Step(r, "ship", func(ctx context.Context, what string) (string, error) {
 			if !fixed.Load() {
-				return "", place.Temporary(errBroke)
+				return "", errBroke
 			}
 			return w.do(ctx, what)
 		}, "ship", workflow.MaxAttempts(attempts))
 	}
 	child := workflow.Define("child", ship)
 	flow := workflow.Define("flow", func(r *workflow.Run, how string) (string, error) {
-		recall := workflow.Undo(func(ctx context.Context, _ int, parcel string) error { return w.undo(ctx, "", parcel) })
+		recall := workflow.UndoCall(wallets.Of("recalls"), add{1})
 		if how == "gives up" {
 			return workflow.Child(r, "child", child, 1, recall)
 		}
@@ -176,7 +175,7 @@ func TestDoubtMattersToOtherUndos(t *testing.T) {
 		expectStatus(t, c, run, workflow.Parked, "the child has a step in doubt")
 		must(t, run.Settle(c.On(0), "child", true, json.RawMessage(`"p1"`)))
 		expectResult(t, c.On(0), flow, run.ID, "p1", nil)
-	}, flow, child)
+	}, flow, child, wallets)
 }
 
 func TestRenamedStepInDoubtParks(t *testing.T) {
@@ -192,6 +191,9 @@ func TestRenamedStepInDoubtParks(t *testing.T) {
 		expectStatus(t, c, run, workflow.Waiting, "")
 		must(t, c.Update(0, after), run.Retry(c.On(0)))
 		expectStatus(t, c, run, workflow.Parked, `"pay" may have taken effect`)
+		if err := run.Settle(c.On(0), "pay", true, nil); err == nil || !strings.Contains(err.Error(), "needs a result") {
+			t.Errorf("got %v, want an error that asks for the result", err)
+		}
 		must(t, run.Settle(c.On(0), "pay", true, json.RawMessage("null")))
 		expectResult(t, c.On(0), after, "a", "paid", nil)
 	}, before)

@@ -33,8 +33,8 @@ func (k stepKind) hasAttempts() bool { return k == kindStep || k == kindCall }
 //
 //	new, ready -> running    an attempt begins
 //	running    -> done       it has succeeded
-//	           -> failed     the step gives up, and no effect is left to account for
-//	           -> blocked    the step gives up, and the run must know whether it has taken effect
+//	           -> failed     the step gives up; its Undo follows
+//	           -> blocked    an undo gives up, or a step whose outcome the run needs: see needsOutcome
 //	           -> waiting    it will be retried
 //	new, ready -> failed or blocked: its deadline has passed
 //	           -> waiting    many steps are waiting for its shared limit
@@ -43,8 +43,8 @@ func (k stepKind) hasAttempts() bool { return k == kindStep || k == kindCall }
 //	blocked    -> ready      the run is retried or canceled
 //	           -> done, failed, or ready for an undo: an operator settles it
 //
-// The other kinds go from new to waiting, and from there to done or failed. A child with an undo is blocked instead if
-// it has failed with a step in doubt.
+// The other kinds go from new to waiting, and from there to done or failed. A child with an UndoCall is blocked instead
+// if it has failed with a step in doubt.
 //
 // The state also says who may change an entry: the entity while it is waiting or blocked, and otherwise the job.
 type stepState string
@@ -118,14 +118,21 @@ type entry struct {
 	Adopted bool
 }
 
-// undoRecord says how a step is reversed. It is empty for Undo.
+// undoRecord says how a step is reversed.
 type undoRecord struct {
-	// These are set for UndoCall.
-	To      string
+	// To is the callee of an UndoCall, and "" for an Undo.
+	To string
+	// Message is that of an UndoCall, or else undoAtFailure or empty.
 	Message []byte
-
+	// ByID means that the undo needs no outcome. It is false for an UndoCall, on a Call, and in stored steps whose Undo
+	// needed a result.
 	ByID bool
 }
+
+// undoAtFailure marks a step that is undone as soon as it fails. If a failed step lacks the mark, its run may have
+// continued long ago, so it is undone only if that compensates. The mark is in Message because an entity on a node of
+// the previous release would drop a new field.
+const undoAtFailure = "at failure"
 
 // undoSuffix makes the name of a step into that of its undo.
 const undoSuffix = " (undo)"
@@ -136,21 +143,34 @@ func (e entry) finished() bool { return e.State == stepDone || e.State == stepFa
 
 func (e entry) undoneByID() bool { return e.Undo != nil && e.Undo.ByID }
 
-// mayNeedUndo reports whether a compensating run must reverse the step, if that has an undo.
-func (e entry) mayNeedUndo() bool {
-	attempted := e.Uncertain || e.Failures > 0 || e.State == stepRunning
-	return e.State == stepDone || e.undoneByID() && attempted
+func (e entry) hasUndoFunc() bool { return e.Undo != nil && e.Undo.To == "" }
+
+// attempted reports whether an attempt at the step has begun, or its child has been started.
+func (e entry) attempted() bool {
+	begun := e.State == stepRunning || e.State == stepDone || e.hasChild()
+	return begun || e.Uncertain || e.Failures > 0 || len(e.Past) > 0
 }
 
-// inDoubt reports whether an unfinished step may have taken effect. For a Step with an undo, so does any error: it may
-// mean "pending", and finishing the step costs no more than its undo.
-func (e entry) inDoubt() bool {
-	return e.Uncertain || e.Kind == kindStep && e.Undo != nil && e.Failures > 0
+// mayHaveEffect reports whether a run must not skip the undo of the step. It may if the callee, the child or an
+// operator has accounted for the failure.
+func (e entry) mayHaveEffect() bool {
+	if e.State == stepFailed {
+		return e.Uncertain
+	}
+	return e.State == stepDone || e.inDoubt()
 }
+
+// owesUndo reports whether the step must be undone before the function gets its error.
+func (e entry) owesUndo() bool {
+	return e.State == stepFailed && e.hasUndoFunc() && string(e.Undo.Message) == undoAtFailure && e.attempted()
+}
+
+// inDoubt reports whether an unfinished step may have taken effect. Stored attempts may not have set Uncertain.
+func (e entry) inDoubt() bool { return e.Uncertain || e.Kind == kindStep && e.attempted() }
 
 // unresolved reports whether the run must not end before it knows the outcome of the step.
 func (e entry) unresolved() bool {
-	return !e.finished() && e.Uncertain && e.isTracked() && len(e.Settled) == 0
+	return !e.finished() && e.inDoubt() && e.isTracked() && len(e.Settled) == 0
 }
 
 // hidesDoubt reports whether a step or a child has failed although it may have taken effect.
@@ -160,7 +180,8 @@ func (e entry) hidesDoubt() bool { return e.State == stepFailed && e.Kind != kin
 // with, and its function is known to run at least once.
 func (e entry) isTracked() bool { return e.Undo != nil || e.Kind == kindCall }
 
-// needsOutcome reports whether the run is parked if the step gives up in doubt. Otherwise its error is returned.
+// needsOutcome reports whether the run is parked if the step gives up in doubt, as it is for a Call and for a step
+// with an UndoCall. Otherwise its error is returned.
 func (e entry) needsOutcome() bool { return e.isTracked() && !e.undoneByID() }
 
 // interruption is a reason to end steps early.
@@ -198,6 +219,7 @@ func (siblingError) Unwrap() error { return ErrCanceled }
 
 // interrupt ends a step that does not survive.
 func (e *entry) interrupt(why interruption) {
+	e.Uncertain = e.inDoubt()
 	if !e.keepsInput(why) {
 		e.Input = nil // many steps may end in one commit
 	}
@@ -209,7 +231,7 @@ func (e *entry) interrupt(why interruption) {
 }
 
 // keepsInput reports whether the undo of an interrupted step needs its input.
-func (e entry) keepsInput(why interruption) bool { return e.undoneByID() && why != byEnd }
+func (e entry) keepsInput(why interruption) bool { return e.hasUndoFunc() && why != byEnd }
 
 func (e *entry) finish(o outcome) {
 	e.State = stepDone
@@ -282,15 +304,16 @@ func (e entry) history() retry.History {
 }
 
 // fail sets the state after a failed attempt.
-func (e *entry) fail(s setback, how retry.Setback, next retry.Decision) {
+func (e *entry) fail(s setback, next retry.Decision) {
 	verdict := placeHooks.Classify(s.err)
 	isCall := e.Kind == kindCall
-	// An attempt that has reached its function or handler is in doubt, unless it has had a final answer. The rollback
-	// of a callee does not cover the calls that it has made.
-	reached := !isCall || !s.unsent && !errors.Is(s.err, banyan.ErrNotDelivered)
-	maybe := s.timedOut || verdict.Maybe || reached && !how.Final
+	// No error of a Step rules out an effect. A Call that has reached its handler is in doubt unless the callee has
+	// refused it for good: the rollback of a callee does not cover the calls that it has made.
+	reached := !s.unsent && !errors.Is(s.err, banyan.ErrNotDelivered)
+	unanswered := verdict.Temporary || verdict.OtherBuild || verdict.InDoubt()
+	maybe := s.timedOut || verdict.Maybe || reached && unanswered
 	e.Outcome = failed(s.err)
-	e.Uncertain = e.Uncertain || maybe || e.undoneByID() && !how.NotNow
+	e.Uncertain = e.Uncertain || !isCall || maybe
 	e.Failures = next.Failures
 	e.FirstFailed = next.FirstFailed
 	e.BlockedSince = next.BlockedSince

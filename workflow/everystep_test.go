@@ -38,8 +38,8 @@ func (a *agency) book(ctx context.Context, what string) (string, error) {
 	return what, nil
 }
 
-func (a *agency) cancel(ctx context.Context, _, booking string) error {
-	_, err := a.book(ctx, "-"+booking)
+func (a *agency) cancel(ctx context.Context, what, _ string, _ *string) error {
+	_, err := a.book(ctx, "-"+what)
 	return err
 }
 

@@ -48,8 +48,12 @@ func Example() {
 // The second step is refused, so the first is undone.
 func ExampleUndo() {
 	charge := func(_ context.Context, euros int) (payment string, _ error) { return "p1", nil }
-	refund := func(_ context.Context, euros int, payment string) error {
-		fmt.Println("refund", euros, "euros of", payment)
+	refund := func(_ context.Context, euros int, stepID string, payment *string) error {
+		if payment == nil { // the step has failed, but the bank may have charged
+			fmt.Println("void", stepID)
+			return nil
+		}
+		fmt.Println("refund", euros, "euros of", *payment)
 		return nil
 	}
 	ship := func(context.Context, int) (bool, error) { return false, place.Permanent(errors.New("sold out")) }

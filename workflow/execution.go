@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -153,6 +154,9 @@ func (x *execution) leftInDoubt() string {
 	name, found := x.journal.unresolved()
 	if !found {
 		return ""
+	}
+	if step, isUndo := strings.CutSuffix(name, undoSuffix); isUndo {
+		return unreachedUndo(step)
 	}
 	return fmt.Sprintf("step %q may have taken effect, and this build does not reach it: keep it under Run.Has, or settle it", name)
 }

@@ -90,12 +90,16 @@ func TestStepThatDoesNotReturn(t *testing.T) {
 		return workflow.Step(r, "s", step, how, workflow.MaxAttempts(1), workflow.Undo(w.undo))
 	})
 	runCluster(t, 1, func(c *servicetest.Cluster) {
-		must(t, flow.Start(c.On(0), "panics", "panics"), flow.Start(c.On(0), "exits", "exits"))
+		must(t, flow.Start(c.On(0), "panics", "panics"))
+		c.Pass(time.Second)
+		must(t, flow.Start(c.On(0), "exits", "exits"))
 		c.Pass(2 * time.Minute)
-		if exits.Load() > 6 {
-			t.Errorf("%d attempts: the parked run does not back off", exits.Load())
+		if exits.Load() != 1 {
+			t.Errorf("%d attempts: the run does not give up", exits.Load())
 		}
-		expectStatus(t, c, flow.Of("panics"), workflow.Parked, "without its outcome")
+		expectStatus(t, c, flow.Of("panics"), workflow.Failed, "")
+		expectStatus(t, c, flow.Of("exits"), workflow.Failed, "")
+		w.expect(t, "-panics -exits")
 	}, flow)
 }
 
@@ -104,7 +108,7 @@ func TestWaitSurvivesRefusedMessage(t *testing.T) {
 	var w world
 	var release chan struct{}
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
-		_, _ = workflow.Step(r, "a", w.do, "a", workflow.Undo(func(context.Context, string, string) error { <-release; return nil }))
+		_, _ = workflow.Step(r, "a", w.do, "a", workflow.Undo(func(context.Context, string, string, *string) error { <-release; return nil }))
 		return 0, errBroke
 	})
 	runCluster(t, 1, func(c *servicetest.Cluster) {
@@ -133,7 +137,7 @@ func TestBranchWithOuterRun(t *testing.T) {
 func TestDeployDuringUndo(t *testing.T) {
 	var w world
 	var began chan struct{}
-	hang := func(ctx context.Context, _, _ string) error {
+	hang := func(ctx context.Context, _, _ string, _ *string) error {
 		close(began)
 		<-ctx.Done()
 		return ctx.Err()

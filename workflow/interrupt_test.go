@@ -34,9 +34,9 @@ func TestCancellationInterruptsStep(t *testing.T) {
 			if where == "on a worker" {
 				jobs = append(jobs, place.Role("worker"))
 			}
-			void := func(ctx context.Context, _ task, _ string) error { return w.undo(ctx, "void", "") }
+			void := func(ctx context.Context, _ task, _ string, _ *bool) error { return w.undo(ctx, "void", "", nil) }
 			long := func(r *workflow.Run, _ int) (int, error) {
-				_, err := workflow.Step(r, "long", m.work, task{Takes: 30 * time.Minute}, interruptible, workflow.UndoByID(void))
+				_, err := workflow.Step(r, "long", m.work, task{Takes: 30 * time.Minute}, interruptible, workflow.Undo(void))
 				return 0, err
 			}
 			child := workflow.Define("child", long)
@@ -184,7 +184,6 @@ func TestStepThatCannotHonorItsOptionsDoesNotBegin(t *testing.T) {
 	limit := func(name string, n int) workflow.StepOption {
 		return workflow.AsJob(place.Shared(name, place.Limit(n)))
 	}
-	void := func(context.Context, string, string) error { return nil }
 	step := func(opts ...workflow.StepOption) func(*workflow.Run) error {
 		return func(r *workflow.Run) error {
 			_, err := workflow.Step(r, "s", w.do, "s", opts...)
@@ -194,8 +193,8 @@ func TestStepThatCannotHonorItsOptionsDoesNotBegin(t *testing.T) {
 	inner := workflow.Define("inner", func(r *workflow.Run, _ int) (int, error) { return 0, step(limit("b", 1))(r) },
 		workflow.Jobs(place.Shared("a", place.Limit(1))))
 	cases := map[string]func(*workflow.Run) error{
-		"use UndoByID":          step(interruptible, workflow.Undo(w.undo)),
-		"the undo of step":      step(workflow.UndoByID(void, interruptible)),
+		"use Undo":              step(interruptible, workflow.UndoCall(wallets.Of("a"), add{1})),
+		"the undo of step":      step(workflow.Undo(w.undo, interruptible)),
 		"can count toward only": step(limit("a", 1), limit("b", 1)),
 		"with different values": step(limit("a", 2)),
 		"is a Call": func(r *workflow.Run) error {

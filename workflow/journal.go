@@ -90,13 +90,20 @@ func (j *journal) entries() []entry {
 	return slices.Collect(maps.Values(j.steps))
 }
 
-// unresolved returns the name of a step whose outcome is needed, and is not known.
+// unresolved returns the name of a step whose outcome is needed and is not known, or of an undo that is still due.
 func (j *journal) unresolved() (name string, found bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for name, e := range j.steps {
 		if e.unresolved() {
 			return name, true
+		}
+		if !e.owesUndo() {
+			continue
+		}
+		undo, begun := j.steps[name+undoSuffix]
+		if undo.State != stepDone && (begun || e.mayHaveEffect()) {
+			return name + undoSuffix, true
 		}
 	}
 	return "", false

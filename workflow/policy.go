@@ -69,7 +69,7 @@ func Deadline(d time.Duration) StepOption {
 //   - [place.Shared] makes each attempt count toward a concurrency or rate limit that other steps and jobs share.
 //   - [place.Interruptible] cancels the context of an attempt within a second after the run is canceled. If the
 //     function then returns an error, the step returns [ErrCanceled], although it may have taken effect. The
-//     option is allowed only on a [Step] that has no undo or has [UndoByID]. [Run.WithoutCancel] disables it.
+//     option is allowed only on a [Step] that has no undo or has an [Undo]. [Run.WithoutCancel] disables it.
 //   - [place.JobTimeout], [place.MaxAttempts], [place.RetryFor] and [place.Deadline] are equivalent to [Timeout],
 //     [MaxAttempts], [RetryFor] and [Deadline].
 //
@@ -128,8 +128,8 @@ func (r *Run) checkPolicy(e entry, p policy) {
 	case !p.interruptible:
 	case e.Kind == kindCall:
 		r.fault("step %q is a Call, and cannot be place.Interruptible: the run must learn its outcome", e.Name)
-	case p.undo != nil && !p.undo.byID:
-		r.fault("step %q is place.Interruptible, and so may have no result to undo: use UndoByID", e.Name)
+	case p.undo != nil && p.undo.isCall:
+		r.fault("step %q is place.Interruptible, and an UndoCall needs its outcome: use Undo", e.Name)
 	}
 	r.checkLimit(e.Name, p)
 	if p.undo == nil {

@@ -108,8 +108,8 @@ func (r Ref) control(ctx context.Context, do action) error {
 // Cancel requests cancellation of the run and its children. The run's current waits and later steps return
 // [ErrCanceled]. A run that is parked because of a problem in its function starts to compensate.
 //
-// The run may still complete. A running attempt is interrupted only if it has [place.Interruptible]. Any other
-// step that may have taken effect is still retried if its outcome determines what to undo.
+// The run may still complete. A running attempt is interrupted only if it has [place.Interruptible]. A step that
+// has been attempted and has no [Undo] is still retried if its outcome determines what to undo.
 //
 // If ctx is the self of a saved process, the cancellation commits with the turn. If the run has not been started,
 // the cancellation is kept for seven days, and applies if the run starts within that time.

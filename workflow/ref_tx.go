@@ -12,8 +12,8 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// In a db transaction, a command is a post that commits with it. It has no reply, so a run that has finished is
-// recognized by a read.
+// In a db transaction, a command is a post that commits with it. It has no reply, so a run that has finished,
+// or has another input, is recognized by a read.
 
 func init() { banyan.RegisterCast[startWithNonce]("%banyan_workflow_start_nonce") }
 
@@ -29,6 +29,9 @@ func (m startWithNonce) Cast(s *state, self *banyan.Self) error {
 }
 
 func (m start) sendInTx(ctx context.Context, to Ref, post place.PostOption, call []banyan.CallOption) error {
+	if s := storedRun(ctx, to); s != nil && m.checkRepeat(s) != nil {
+		return errOtherInput
+	}
 	note := m
 	note.Posted = now()
 	// A rerun of a turn has another time, so a repeat is recognized by m.
@@ -55,11 +58,19 @@ func (m control) sendInTx(ctx context.Context, to Ref, post place.PostOption, ca
 
 // finishedRun returns the state of a run that is known to have finished, or nil.
 func finishedRun(ctx context.Context, r Ref) *state {
+	if s := storedRun(ctx, r); s != nil && s.phase() == finished {
+		return s
+	}
+	return nil
+}
+
+// storedRun returns the state of a run, or nil if that is not known.
+func storedRun(ctx context.Context, r Ref) *state {
 	if turn.CauseOf(ctx) != nil { // an earlier run of the turn may have sent the command in time
 		return nil
 	}
 	s, found, err := runs.Peek(ctx, r.String())
-	if err != nil || !found || s.phase() != finished {
+	if err != nil || !found {
 		return nil
 	}
 	return s

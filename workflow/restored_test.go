@@ -103,7 +103,7 @@ func TestAcceptanceWhilePausedChangesOnlyTimeouts(t *testing.T) {
 		return workflow.Child(r, "child", flow, nil)
 	})
 	var undos atomic.Int32
-	refused := workflow.Undo(func(context.Context, string, int) error {
+	refused := workflow.Undo(func(context.Context, string, string, *int) error {
 		undos.Add(1)
 		return place.Permanent(errBroke)
 	})

@@ -23,6 +23,7 @@ type Run struct {
 	inStep   *atomic.Bool
 	prefix   string
 	shielded bool
+	undoing  bool   // see forUndos
 	group    *group // nil outside Parallel
 }
 
@@ -58,8 +59,8 @@ func (r *Run) Has(name string) (ok bool) {
 // otherwise does not return.
 //
 // The run keeps its ID, its parent and its unread signals. [Workflow.Wait] returns the result of the last call of
-// the function. Steps before Continue are never undone. The run is parked if input does not have the workflow's
-// input type, or if Continue is called in a branch of [Parallel].
+// the function. Steps that have succeeded before Continue are never undone. The run is parked if input does not have
+// the workflow's input type, or if Continue is called in a branch of [Parallel].
 func Continue[I any](r *Run, input I) error {
 	r.stopIfHalted()
 	if r.seesCancellation() {
@@ -133,7 +134,11 @@ func (r *Run) enter(name string, kind stepKind) entry {
 	r.x.entered.Add(1)
 	name = r.prefix + name
 	r.x.observe(placehook.StepEvent{Step: name})
-	before, twice := r.pass.see(name)
+	var before int
+	var twice bool
+	if !r.undoing { // undos do not count toward the limit on steps
+		before, twice = r.pass.see(name)
+	}
 	e, begun := r.x.journal.get(name)
 	if begun && !twice {
 		if e.Kind != kind {
@@ -157,7 +162,7 @@ func (r *Run) enter(name string, kind stepKind) entry {
 	case r.searching():
 		// A search must have no effect, so a step that has never run returns a zero value instead of beginning.
 		return entry{State: stepDone}
-	case r.pass.mode == forward:
+	case !r.undoing:
 		r.checkNew(name, before)
 	}
 	return entry{Name: name, Kind: kind, Started: now(), Since: now(), Shielded: r.shielded}

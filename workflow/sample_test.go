@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -56,7 +57,7 @@ func sampleFlow(w *world, restored bool) *workflow.Workflow[string, int] {
 		case "retrying":
 			return workflow.Step(r, "throttled", throttled, how)
 		case "compensating":
-			_, err := workflow.Step(r, "b", w.do, how, workflow.Undo(func(ctx context.Context, run, _ string) error {
+			_, err := workflow.Step(r, "b", w.do, how, workflow.Undo(func(ctx context.Context, run, _ string, _ *string) error {
 				_, err := throttled(ctx, run)
 				return err
 			}))
@@ -109,8 +110,8 @@ func TestStoredRepairsContinue(t *testing.T) {
 		case "shielded":
 			return 2, workflow.Sleep(r.WithoutCancel(), "rest", 30*time.Second)
 		}
-		return workflow.Step(r, "s", lost, 0, workflow.MaxAttempts(1), workflow.Undo(func(ctx context.Context, _, _ int) error {
-			return w.undo(ctx, "s", "")
+		return workflow.Step(r, "s", lost, 0, workflow.MaxAttempts(1), workflow.Undo(func(ctx context.Context, _ int, _ string, _ *int) error {
+			return w.undo(ctx, "s", "", nil)
 		}))
 	})
 	if *writeRepairs != "" {
@@ -141,13 +142,13 @@ const sagasDir = "testdata/sagas"
 
 var writeSagas = flag.String("write-sagas", "", "write a backup like "+sagasDir+" to this directory")
 
-// TestStoredSagasContinue restores failed steps with an UndoByID, a signal in an outbox, and former children. In a
-// rehearsal, a wait times out although the cluster has been restored.
+// TestStoredSagasContinue restores failed steps that their runs have passed without an undo, a signal in an outbox, and
+// former children. In a rehearsal, a wait times out although the cluster has been restored.
 func TestStoredSagasContinue(t *testing.T) {
 	needs.Time(t)
 	var w world
 	refused := func(context.Context, string) (int, error) { return 0, place.Permanent(errBroke) }
-	void := func(ctx context.Context, what, _ string) error { return w.undo(ctx, what, "") }
+	void := func(ctx context.Context, what, _ string) error { return w.undo(ctx, what, "", nil) }
 	child := defineSum()
 	flow := workflow.Define("approval", func(r *workflow.Run, first bool) (int, error) {
 		if first {
@@ -175,6 +176,42 @@ func TestStoredSagasContinue(t *testing.T) {
 		must(t, flow.Of("approved").Delete(c.On(0)))
 		expectRuns(t, c, 1)
 	}, []any{flow, child, wallets})
+}
+
+const undosDir = "testdata/undos"
+
+var writeUndos = flag.String("write-undos", "", "write a backup like "+undosDir+" to this directory")
+
+// TestStoredUndosContinue restores a failed step whose undo is waiting, and the fingerprint of the run's input.
+func TestStoredUndosContinue(t *testing.T) {
+	needs.Time(t)
+	var w world
+	var restored atomic.Bool
+	refused := func(context.Context, string) (string, error) { return "", place.Permanent(errBroke) }
+	void := func(ctx context.Context, what, id string, result *string) error {
+		if !restored.Load() {
+			return place.NotNow(errBroke, 30*time.Second)
+		}
+		return w.undo(ctx, what, id, result)
+	}
+	flow := workflow.Define("fallback", func(r *workflow.Run, cents int) (int, error) {
+		_, _ = workflow.Step(r, "charge", refused, "charge", workflow.Undo(void))
+		return cents, w.steps(r, "elsewhere")
+	})
+	if *writeUndos != "" {
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			must(t, flow.Start(c.On(0), "a", 250))
+			expectStatus(t, c, flow.Of("a"), workflow.Waiting, "")
+			backUpTo(t, c, *writeUndos)
+		}, flow)
+	}
+	restored.Store(true)
+	servicetest.Rehearse(t, undosDir, 61*time.Second, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 250))
+		is(t, flow.Start(c.On(0), "a", 999), place.ErrKeyReused)
+		expectResult(t, c.On(0), flow, "a", 250, nil)
+		w.expect(t, "-charge elsewhere")
+	}, []any{flow})
 }
 
 func TestStoredRunsContinue(t *testing.T) {

@@ -61,9 +61,11 @@ type state struct {
 	Started int64
 	Nonce   string // tells the run from earlier ones with its id
 	Input   []byte
-	Carried string
-	Keep    time.Duration
-	Parent  string // its key
+	// Fingerprint is that of the first input, or empty if the start had none.
+	Fingerprint []byte
+	Carried     string
+	Keep        time.Duration
+	Parent      string // its key
 	// Trusted is a time up to which no restore can have lost a signal to the run, or an operator has accepted that. If
 	// it is 0, Started applies.
 	Trusted int64
@@ -301,9 +303,6 @@ func (s *state) finish(self *banyan.Self) error {
 	if len(s.Signals) > 0 {
 		self.Logger().Warn("workflow run finished with unread signals", "run", place.Key(self), "signals", len(s.Signals))
 	}
-	if !s.compensating() {
-		s.warnOfIgnoredFailures(self)
-	}
 	s.Signals = nil
 	s.Finished = now()
 	s.Check = after(s.Keep)
@@ -314,16 +313,6 @@ func (s *state) finish(self *banyan.Self) error {
 		return err
 	}
 	return errors.Join(err, s.reportToParent(self))
-}
-
-// warnOfIgnoredFailures is called when the steps of a run can no longer be undone.
-func (s *state) warnOfIgnoredFailures(self *banyan.Self) {
-	for _, e := range s.Steps.All() {
-		if e.hidesDoubt() && e.undoneByID() {
-			self.Logger().Warn("workflow run has ignored a failed step, which is not undone", "run", place.Key(self),
-				"step", e.Name, "step_id", stepID(place.Key(self), s.Nonce, e))
-		}
-	}
 }
 
 func (s *state) answerWaiters() {

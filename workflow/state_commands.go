@@ -34,7 +34,9 @@ func init() {
 }
 
 type start struct {
-	Input           []byte
+	Input []byte
+	// Fingerprint is that of the input. It is empty for a child, and from a node of the previous release.
+	Fingerprint     []byte
 	Keep            time.Duration
 	Carried, Parent string
 	ParentHasUndo   bool
@@ -50,13 +52,27 @@ type start struct {
 
 func (m start) Cast(s *state, self *banyan.Self) error {
 	_, err := m.Call(s, self)
+	if err == errOtherInput { // no retry would help, and only a dead letter reports it
+		return place.Permanent(err)
+	}
 	return err
+}
+
+var errOtherInput = fmt.Errorf("%w: the run was started with a different input: use another id", place.ErrKeyReused)
+
+// checkRepeat refuses the start of an existing run with a different input.
+func (m start) checkRepeat(s *state) error {
+	if len(m.Fingerprint) == 0 || len(s.Fingerprint) == 0 || placeHooks.SameFingerprint(m.Fingerprint, s.Fingerprint) {
+		return nil
+	}
+	return errOtherInput
 }
 
 func (m start) Call(s *state, self *banyan.Self) (bool, error) {
 	if s.phase() != unstarted {
-		return false, nil
+		return false, m.checkRepeat(s)
 	}
+	s.Fingerprint = m.Fingerprint
 	s.Started = now()
 	s.Trusted = m.trusted()
 	s.Input = m.Input
@@ -284,7 +300,7 @@ func (s *state) settleStep(e entry, m settlement) error {
 		return fmt.Errorf("step %q is a %s that is %s: only a step or a call that has no outcome, and is not running, can be settled",
 			e.Name, e.Kind, e.State)
 	}
-	if m.Done && len(m.Result) == 0 && e.Undo != nil && e.Undo.To == "" {
+	if m.Done && len(m.Result) == 0 && e.hasUndoFunc() {
 		return fmt.Errorf("step %q needs a result, because its function or its undo gets that: pass one, or null for a zero value", e.Name)
 	}
 	if leftByJob || len(e.Settled) > 0 {
@@ -320,9 +336,9 @@ func (s *state) settleUndo(m settlement) error {
 	if !isUndo || !begun {
 		return fmt.Errorf("the run has no step %.200q", m.Step)
 	}
-	if !original.mayNeedUndo() || !s.compensating() || s.Problem == "" {
-		return fmt.Errorf("step %q has not begun: it can be settled only if %q is done, and the run is parked while it compensates",
-			m.Step, name)
+	due := original.owesUndo() || original.attempted() && s.compensating()
+	if !due || s.Problem == "" {
+		return fmt.Errorf("step %q has not begun: it can be settled only if the run is parked, and must undo %q", m.Step, name)
 	}
 	s.Executing = false // a job that is trying again must not begin the undo
 	if !m.Done {

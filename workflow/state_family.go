@@ -83,7 +83,7 @@ func (m childFinished) Cast(s *state, self *banyan.Self) error {
 	s.Family.LongestKeep = max(s.Family.LongestKeep, m.Keep)
 	s.endWaits(isChild, func(_ wait, e *entry) bool {
 		e.Uncertain = m.InDoubt
-		if m.InDoubt && e.Undo != nil {
+		if m.InDoubt && e.needsOutcome() {
 			e.hold(fmt.Errorf("the child has a step in doubt, and cannot be retried: %s", m.Outcome.Failure.text()))
 		} else {
 			e.finish(m.Outcome)

@@ -290,7 +290,6 @@ func (m restart) Call(s *state, self *banyan.Self) (bool, error) {
 	if err := s.registerChildren(self); err != nil {
 		return false, err
 	}
-	s.warnOfIgnoredFailures(self)
 	s.Waits = nil
 	s.Steps.Clear()
 	s.Order = 0

@@ -19,15 +19,16 @@ import (
 // step gives up, its last error is stored and returned. The stored error still matches, with errors.Is, the errors
 // declared with [banyan.RegisterError] or service.Error.
 //
-// If a step with an [Undo] gives up after an attempt that may have taken effect, the run is parked, and Step does
-// not return the error.
+// An error does not prove that f has had no effect, so the step's [Undo] runs before Step returns one. Return a
+// definite refusal, such as a declined card, as a result.
 func Step[I, O any](r *Run, name string, f func(context.Context, I) (O, error), input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindStep)
 	return activity[I, O]{f: f, input: input, policy: r.policy(e, opts)}.run(r, e)
 }
 
 // Call is a [Step] that sends m to a saved entity or singleton, and returns the reply. It uses [StepID] as the
-// idempotency key of the call, so the message takes effect once. Only temporary errors are retried.
+// idempotency key of the call, so the message takes effect once. Only temporary errors are retried. If the
+// call gives up without an answer, the run is parked.
 func Call[S, R any, Q banyan.Query[S, R]](r *Run, name string, to banyan.Dest[S], m Q, opts ...StepOption) (R, error) {
 	e := r.enter(name, kindCall)
 	call := func(ctx context.Context, m Q) (R, error) { return banyan.Call(ctx, to, m, place.Once(StepID(ctx))) }
@@ -57,9 +58,8 @@ func Sleep(r *Run, name string, d time.Duration) error {
 // Child starts a run of the workflow w, waits for it to finish, and returns its result. A child that fails undoes
 // its own steps. Both workflows must be passed to service.Main.
 //
-// To undo a completed child when the parent fails, pass [Undo] or [UndoCall]. If such a child fails, and one of
-// its steps has no undo but may have taken effect, the parent is parked. Passing any other option also parks the
-// parent.
+// To undo a completed child when the parent fails, pass [Undo] or [UndoCall]. An Undo also runs, without a result,
+// when the child has failed. Passing any other option parks the parent.
 func Child[I, O any](r *Run, name string, w *Workflow[I, O], input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindChild)
 	p := policyOf(opts)
@@ -77,6 +77,7 @@ func Child[I, O any](r *Run, name string, w *Workflow[I, O], input I, opts ...St
 	if e.State == stepBlocked {
 		e = resolve[O](r, e)
 	}
+	r.undoFailed(e)
 	return resultOf[O](r, e)
 }
 

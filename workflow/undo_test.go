@@ -41,7 +41,7 @@ func (p *provider) charge(ctx context.Context, how string) (string, error) {
 	return "paid", nil
 }
 
-func (p *provider) void(_ context.Context, how, id string) error {
+func (p *provider) void(_ context.Context, how, id string, _ *string) error {
 	if !p.held.CompareAndDelete(id, how) {
 		return place.Permanent(fmt.Errorf("no payment %.20q has the id %s", how, id))
 	}
@@ -49,7 +49,7 @@ func (p *provider) void(_ context.Context, how, id string) error {
 }
 
 func (p *provider) step(r *workflow.Run, how string) error {
-	_, err := workflow.Step(r, "charge", p.charge, how, workflow.UndoByID(p.void), workflow.MaxAttempts(2), workflow.Timeout(time.Second))
+	_, err := workflow.Step(r, "charge", p.charge, how, workflow.Undo(p.void), workflow.MaxAttempts(2), workflow.Timeout(time.Second))
 	return err
 }
 
@@ -64,7 +64,7 @@ func (p *provider) expectHeld(t *testing.T, want int) {
 	}
 }
 
-func TestUndoByIDRunsHoweverTheStepHasEnded(t *testing.T) {
+func TestUndoRunsHoweverTheStepHasEnded(t *testing.T) {
 	var p provider
 	flow := workflow.Define("flow", func(r *workflow.Run, how string) (int, error) {
 		return 0, errors.Join(p.step(r, how), errBroke)
@@ -121,29 +121,98 @@ func TestCancelKeepsLargeInputsOfPendingSteps(t *testing.T) {
 	}, flow)
 }
 
-func TestDeployReplacesUndoWithUndoByID(t *testing.T) {
+func TestFailedStepIsUndoneBeforeItsErrorIsReturned(t *testing.T) {
+	var p provider
+	flow := workflow.Define("flow", func(r *workflow.Run, how string) (int, error) {
+		if err := p.step(r.Scope("first"), how); err == nil {
+			return 1, nil
+		}
+		_, err := workflow.Step(r, "check", func(context.Context, int) (int, error) {
+			p.expectHeld(t, 0)
+			return 0, nil
+		}, 0)
+		return 2, errors.Join(err, workflow.Sleep(r, "rest", time.Second), p.step(r.Scope("second"), "success"))
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		for _, how := range []string{"plain", "permanent", "timeout", "panic", "oversized"} {
+			must(t, flow.Start(c.On(0), how, how))
+			expectResult(t, c.On(0), flow, how, 2, nil)
+			p.expectHeld(t, 1)
+			p.held.Clear()
+		}
+	}, flow)
+}
+
+// The failure of a branch ends the other's wait for a retry, and the function continues without both.
+func TestInterruptedStepIsUndoneInARunThatCompletes(t *testing.T) {
+	var p provider
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
+		err := workflow.Parallel(r, func(r *workflow.Run) error {
+			return p.step(r.Scope("a"), "pending")
+		}, func(r *workflow.Run) error {
+			return errors.Join(workflow.Sleep(r, "later", time.Second), p.step(r.Scope("b"), "plain"))
+		})
+		return err != nil, nil
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		expectResult(t, c.On(0), flow, "a", true, nil)
+		p.expectHeld(t, 0)
+	}, flow)
+}
+
+func TestUndoOfFailedCallAndChild(t *testing.T) {
+	var w world
+	child := workflow.Define("child", func(r *workflow.Run, _ string) (string, error) {
+		fail := func(context.Context, int) (string, error) { return "", place.Permanent(errBroke) }
+		return workflow.Step(r, "fail", fail, 0)
+	})
+	credit := func(ctx context.Context, m add, _ string, balance *int) error {
+		return w.undo(ctx, fmt.Sprint("call", m.Cents, balance), "", nil)
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		_, _ = workflow.Call(r, "debit", wallets.Of("empty"), add{-1}, workflow.Undo(credit))
+		_, _ = workflow.Child(r, "child", child, "child", workflow.Undo(w.undo))
+		_, _ = workflow.Step(r, "late", w.do, "never", workflow.Undo(w.undo), workflow.Deadline(0))
+		return 0, errors.Join(w.steps(r, "a"), errBroke)
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		expectResult(t, c.On(0), flow, "a", 0, errBroke)
+		w.expect(t, "-call-1 <nil> -child a -aA")
+	}, flow, child, wallets)
+}
+
+// The run must neither continue while the undo of its failed step has not succeeded, nor lose that undo in a deploy.
+func TestUndoThatNeedsTheResultParks(t *testing.T) {
 	var p provider
 	var w world
-	build := func(undo workflow.StepOption) *workflow.Workflow[string, int] {
-		return workflow.Define("flow", func(r *workflow.Run, how string) (int, error) {
-			_, err := workflow.Step(r, "charge", p.charge, how, undo, workflow.MaxAttempts(1), workflow.Timeout(time.Second))
-			return 0, errors.Join(err, workflow.Sleep(r, "rest", time.Hour))
-		})
+	refund := func(_ context.Context, _, _ string, payment *string) error {
+		if payment == nil {
+			return place.Permanent(errors.New("the payment is unknown"))
+		}
+		return nil
 	}
-	before, after := build(workflow.Undo(w.undo)), build(workflow.UndoByID(p.void))
+	before := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		_, _ = workflow.Step(r, "charge", p.charge, "permanent", workflow.Undo(refund))
+		return 1, w.steps(r, "elsewhere")
+	})
+	after := workflow.Define("flow", func(*workflow.Run, int) (int, error) { return 2, nil })
 	runCluster(t, 1, func(c *servicetest.Cluster) {
-		ids := []string{"success", "plain", "timeout"}
-		for _, id := range ids {
-			must(t, before.Start(c.On(0), id, id))
+		for _, id := range []string{"settled", "removed"} {
+			must(t, before.Start(c.On(0), id, 0))
+			expectStatus(t, c, before.Of(id), workflow.Parked, "the payment is unknown")
 		}
-		expectStatus(t, c, before.Of("timeout"), workflow.Parked, "settle")
-		must(t, c.Update(0, after))
-		for _, id := range ids {
-			must(t, after.Of(id).Cancel(c.On(0)))
-			expectStatus(t, c, after.Of(id), workflow.Canceled, "")
-		}
-		p.expectHeld(t, 0)
 		w.expect(t, "")
+		must(t, before.Of("settled").Settle(c.On(0), "charge (undo)", true, nil))
+		expectResult(t, c.On(0), before, "settled", 1, nil)
+		w.expect(t, "elsewhere")
+
+		run := after.Of("removed")
+		must(t, c.Update(0, after), run.Retry(c.On(0)))
+		expectStatus(t, c, run, workflow.Parked, `"charge" must be undone`)
+		must(t, run.Settle(c.On(0), "charge (undo)", true, nil))
+		expectResult(t, c.On(0), after, "removed", 2, nil)
 	}, before)
 }
 

@@ -174,11 +174,13 @@ func (d *definition) tenantOf(input []byte) (string, error) {
 // Of returns a reference to the run with the given ID. It does not check that the run exists.
 func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 
-// Start starts a run with the given ID and input, and does not wait for it to finish. If a run with this ID
-// already exists, Start ignores the input and returns nil. An ID is 1 to 128 bytes of UTF-8.
+// Start starts a run with the given ID and input, and does not wait for it to finish. An ID is 1 to 128 bytes of
+// UTF-8. If a run with this ID already exists, Start returns nil if that was started with the same input, and otherwise
+// [place.ErrKeyReused]. Times are not compared, nor are fields that only one of two builds has.
 //
 // If ctx is the self of a saved process, the start commits with the turn. With the Context of a db.Tx, it commits
-// with the transaction. Otherwise Start returns when the run is durable.
+// with the transaction. Such a start becomes a [place.DeadLetter] if it is refused after the commit. Otherwise Start
+// returns when the run is durable.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	run := w.Of(id)
 	data, err := encodeValue("the input", input)
@@ -190,6 +192,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 		return run.wrap("start", err)
 	}
 	m := start{Input: data, Keep: w.keep, Carried: carried, Repeatable: placeHooks.InStoredWork(ctx)}
+	m.Fingerprint = placeHooks.Fingerprint(reflect.ValueOf(&input).Elem())
 	m.Nonce, err = placeHooks.DeriveID(ctx, run.String())
 	if err != nil {
 		return run.wrap("start", err)

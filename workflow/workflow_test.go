@@ -32,8 +32,11 @@ func (w *world) do(_ context.Context, what string) (string, error) {
 	return strings.ToUpper(what), nil
 }
 
-func (w *world) undo(ctx context.Context, what, result string) error {
-	_, err := w.do(ctx, "-"+what+result)
+func (w *world) undo(ctx context.Context, what, _ string, result *string) error {
+	if result != nil {
+		what += *result
+	}
+	_, err := w.do(ctx, "-"+what)
 	return err
 }
 
@@ -148,7 +151,7 @@ func TestSignalsTimeoutsAndExpiry(t *testing.T) {
 		ctx, client, a := c.On(0), c.Dial("client@sim"), sum.Of("a")
 		must(t, number.Send(ctx, a, 1, place.Once("k")), number.Send(ctx, a, 1, place.Once("k")), number.Send(client, a, 2))
 		is(t, a.Cancel(ctx), workflow.ErrNotFound)
-		must(t, sum.Start(client, "a", 3), sum.Start(c.On(1), "a", 1), sum.Start(ctx, "late", 1))
+		must(t, sum.Start(client, "a", 3), sum.Start(c.On(1), "a", 3), sum.Start(ctx, "late", 1))
 		expectStatus(t, c, a, workflow.Waiting, "")
 		c.Pass(47 * time.Hour)
 		entities, err := place.At(c.Service(0).Node.Name()).AllEntities(ctx, 0)
@@ -275,25 +278,17 @@ func TestRetries(t *testing.T) {
 		expectResult(t, ctx, flow, start("panics"), "3", nil)
 		expectResult(t, ctx, flow, start("fails"), "", errBroke)
 		expectResult(t, ctx, flow, start("declined"), "", errBroke)
-		w.expect(t, "1 2 3 1 2 3 1")
+		w.expect(t, "1 2 3 1 2 3 -fails 1 -declined")
 
-		// A step that may have had an effect must finish before it can be undone.
+		expectStatus(t, c, flow.Of(start("hangs")), workflow.Failed, "")
+		w.expect(t, "1 2 3 -hangs")
+
 		throttled := flow.Of(start("throttled"))
 		expectStatus(t, c, throttled, workflow.Waiting, "")
-		must(t, throttled.Cancel(ctx))
-		expectStatus(t, c, throttled, workflow.Waiting, "")
-		w.expect(t, "1")
-		run := flow.Of(start("hangs"))
-		expectStatus(t, c, run, workflow.Parked, "without its outcome")
-		must(t, run.Cancel(ctx)) // it tries again to learn the outcome
-		expectStatus(t, c, run, workflow.Parked, "without its outcome")
 		fixed.Store(true)
-		must(t, run.Retry(ctx))
-		expectResult(t, ctx, flow, "hangs", "", workflow.ErrCanceled)
-		w.expect(t, "1 2 3 1 2 3 1 -hangs1")
 		must(t, throttled.Retry(ctx))
-		expectResult(t, ctx, flow, "throttled", "", workflow.ErrCanceled)
-		w.expect(t, "1 -throttled1")
+		expectResult(t, ctx, flow, "throttled", "1", nil)
+		w.expect(t, "1 1")
 	}, flow)
 }
 

@@ -93,7 +93,7 @@ func (k acceptCluster) awaitStatus(run workflow.Ref, status workflow.Status) {
 func TestAcceptTimeoutsCommand(t *testing.T) {
 	needs.Time(t)
 	const proceed workflow.Signal[int] = "proceed"
-	refund := workflow.Undo(func(context.Context, int, int) error { return nil })
+	refund := workflow.Undo(func(context.Context, int, string, *int) error { return nil })
 	order := workflow.Define("restored_order", func(r *workflow.Run, n int) (int, error) {
 		if _, err := workflow.Step(r, "charge", func(context.Context, int) (int, error) { return 1, nil }, n, refund); err != nil {
 			return 0, err

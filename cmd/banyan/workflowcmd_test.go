@@ -48,7 +48,7 @@ func TestWorkflowCommands(t *testing.T) {
 	want(exitNotFound, "no node has workflows", "ls")
 
 	var fixed atomic.Bool
-	refund := workflow.Undo(func(context.Context, int, int) error {
+	refund := workflow.Undo(func(context.Context, int, string, *int) error {
 		if fixed.Load() {
 			return nil
 		}

@@ -160,12 +160,9 @@ func (a *Attempt) End(s retry.Setback) ([]byte, retry.Setback) {
 			log = append(log, e[:]...)
 		}
 	}
-	if s.Waits() && (len(a.added) > 0 || a.transacted) { // even if it has said that nothing has happened
-		s.Final = false
-	}
 	if s.Waits() && reason != "" {
 		text := s.Text + " (this counts as a failure, because the attempt " + reason + ")"
-		s = retry.Setback{Text: text, Pause: s.After, Final: s.Final}
+		s = retry.Setback{Text: text, Pause: s.After}
 	}
 	return log, s
 }

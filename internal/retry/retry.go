@@ -68,8 +68,8 @@ type Setback struct {
 	// NotNow says that the work has asked to be Blocked for just After. Full says that a full queue blocks it.
 	NotNow, Full bool
 	Crashed      bool
-	// Final says that the attempt has had a final answer, or has not reached its function. Any other is in doubt.
-	Final bool
+	// Unattempted says that the attempt has not reached its function. Any other may have taken effect.
+	Unattempted bool
 }
 
 // Polls reports whether the work has asked for another round.

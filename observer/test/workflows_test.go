@@ -19,7 +19,7 @@ import (
 
 func TestWorkflowPages(t *testing.T) {
 	var fixed atomic.Bool
-	refund := workflow.Undo(func(context.Context, int, int) error {
+	refund := workflow.Undo(func(context.Context, int, string, *int) error {
 		if fixed.Load() {
 			return nil
 		}

@@ -31,8 +31,8 @@ func (sc *sagaCase) id() string {
 
 // expected returns how many attempts the step gets, and how its run ends.
 func (sc *sagaCase) expected() (int32, workflow.Status) {
-	inDoubt := sc.want.doubt == "yes"
 	replyLost := sc.isCall && sc.cause == "banyan.ErrReplyLost"
+	inDoubt := !sc.isCall || sc.want.stored == "no" || replyLost
 	retried := sc.want.next != "never" && !replyLost && !(sc.isCall && sc.want.stored == "yes")
 	switch {
 	case retried && (inDoubt || !sc.canceled):
@@ -60,7 +60,7 @@ func checkCallsAndCancellations(t *testing.T) {
 	var attempt func(*sagaCase) error
 	nothing := func(context.Context, int) (int, error) { return 0, nil }
 	flow := workflow.Define("saga", func(r *workflow.Run, i int) (bool, error) {
-		if _, err := workflow.Step(r, "reserve", nothing, 0, workflow.Undo(func(context.Context, int, int) error { return nil })); err != nil {
+		if _, err := workflow.Step(r, "reserve", nothing, 0, workflow.Undo(func(context.Context, int, string, *int) error { return nil })); err != nil {
 			return false, err
 		}
 		if sagas[i].isCall {

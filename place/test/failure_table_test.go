@@ -25,12 +25,12 @@ import (
 )
 
 // meaning is a row of the table in docs/failures.md.
-type meaning struct{ status, stored, doubt, next string }
+type meaning struct{ status, stored, next string }
 
 func readFailureTable(t *testing.T) map[string]meaning {
 	page, err := os.ReadFile("../../docs/failures.md")
 	must(t, err)
-	_, text, _ := strings.Cut(string(page), "|---|---|---|---|---|\n")
+	_, text, _ := strings.Cut(string(page), "|---|---|---|---|\n")
 	text, _, _ = strings.Cut(text, "\n\n")
 	table := map[string]meaning{}
 	for row := range strings.Lines(text) {
@@ -38,16 +38,10 @@ func readFailureTable(t *testing.T) map[string]meaning {
 		for i := range cells {
 			cells[i] = strings.ReplaceAll(strings.TrimSpace(cells[i]), "`", "")
 		}
-		table[cells[1]] = meaning{cells[2], cells[3], cells[4], cells[5]}
+		table[cells[1]] = meaning{cells[2], cells[3], cells[4]}
 	}
 	return table
 }
-
-// These cells depend on who has returned the error, and on its layers.
-const (
-	withoutNotNow = "unless NotNow wraps it"
-	ofCallee      = "if a callee returned it"
-)
 
 // around applies the rules below the table.
 func (outer meaning) around(m meaning) meaning {
@@ -57,12 +51,6 @@ func (outer meaning) around(m meaning) meaning {
 	}
 	if outer.stored == "no" {
 		m.stored = "no"
-	}
-	switch {
-	case outer.doubt == "yes":
-		m.doubt = "yes"
-	case outer.doubt == ofCallee && m.doubt != "yes":
-		m.doubt = ofCallee
 	}
 	if outer.next != "backoff" {
 		m.next = cmp.Or(outer.next, m.next)
@@ -147,9 +135,6 @@ func failureCases(table map[string]meaning) (cases []*failureCase) {
 				for _, layer := range layers {
 					fc.want = table[layer].around(fc.want)
 				}
-				if fc.want.doubt == withoutNotNow || fc.want.doubt == ofCallee && callee != "" {
-					fc.want.doubt = "yes"
-				}
 				cases = append(cases, fc)
 			}
 		}
@@ -222,7 +207,7 @@ func TestFailureTable(t *testing.T) {
 
 func checkEachSortOfWork(t *testing.T) {
 	cases := failureCases(readFailureTable(t))
-	if want := 8 * 26 * 3; len(cases) != want { // causes, stacks of layers, and callees
+	if want := 8 * 17 * 3; len(cases) != want { // causes, stacks of layers, and callees
 		t.Fatalf("got %d cases, want %d", len(cases), want)
 	}
 	twice := place.MaxAttempts(2)
@@ -271,8 +256,8 @@ func checkEachSortOfWork(t *testing.T) {
 		for i, fc := range cases {
 			starts.Go(func() {
 				info, err := flow.Of(fmt.Sprint(i)).Get(ctx)
-				if err != nil || len(info.Steps) != 1 || info.Steps[0].InDoubt != (fc.want.doubt == "yes") {
-					t.Errorf("%s: got %+v, %v, want doubt: %s", fc.name, info.Steps, err, fc.want.doubt)
+				if err != nil || len(info.Steps) != 1 || !info.Steps[0].InDoubt {
+					t.Errorf("%s: got %+v, %v, want a step in doubt", fc.name, info.Steps, err)
 				}
 			})
 		}

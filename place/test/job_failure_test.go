@@ -74,20 +74,17 @@ func TestOnFailureGetsTheRealError(t *testing.T) {
 		errs []error
 		want string
 	}{
-		"declined":       {[]error{declined}, "declined"},
-		"bare":           {[]error{errCardDeclined, errCardDeclined}, "declined"},
-		"declared":       {[]error{place.Permanent(errBadCoupon)}, "coupon"},
-		"plain":          {[]error{errors.New("no"), errors.New("no")}, ""},
+		"declined":       {[]error{declined}, "declined maybe"},
+		"bare":           {[]error{errCardDeclined, errCardDeclined}, "declined maybe"},
+		"declared":       {[]error{place.Permanent(errBadCoupon)}, "coupon maybe"},
+		"plain":          {[]error{errors.New("no"), errors.New("no")}, "maybe"},
 		"timeout":        {[]error{errors.New("no"), context.DeadlineExceeded}, "maybe"},
 		"earlier":        {[]error{context.DeadlineExceeded, declined}, "declined maybe"},
-		"throttled":      {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined"},
-		"not cleared":    {[]error{context.DeadlineExceeded, place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
-		"not hidden":     {[]error{place.NotNow(context.DeadlineExceeded, time.Second), declined}, "declined maybe"},
-		"polled":         {[]error{continues, declined}, "declined maybe"},
+		"throttled":      {[]error{place.NotNow(errRateLimit, time.Second), declined}, "declined maybe"},
 		"waited":         {[]error{registry.ErrOffline, declined}, "declined maybe"},
 		"slow":           {[]error{nil, declined}, "declined maybe"},
-		"large":          {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, ""},
-		"large declined": {[]error{place.Permanent(fmt.Errorf("%w: %s", errCardDeclined, strings.Repeat("x", 1<<20)))}, "declined"},
+		"large":          {[]error{place.Permanent(errors.New(strings.Repeat("x", 1<<20)))}, "maybe"},
+		"large declined": {[]error{place.Permanent(fmt.Errorf("%w: %s", errCardDeclined, strings.Repeat("x", 1<<20)))}, "declined maybe"},
 		"unregistered":   {[]error{place.Permanent(place.Temporary(errors.New("no")))}, "maybe"},
 	}
 	attempts := map[string]*atomic.Int32{}
@@ -170,9 +167,9 @@ func TestDeadlineEndsAJobWhateverItWaitsFor(t *testing.T) {
 		want  string
 	}{
 		{declare("offline", returns(registry.ErrOffline)), 0, "late maybe"},
-		{declare("throttled", returns(place.NotNow(errRateLimit, time.Hour))), 0, "late"},
+		{declare("throttled", returns(place.NotNow(errRateLimit, time.Hour))), 0, "late maybe"},
 		{declare("polls", func(ctx context.Context) error { return place.Continue(ctx, time.Hour) }), 0, "late maybe"},
-		{declare("fails", returns(errors.New("no"))), 0, "late"},
+		{declare("fails", returns(errors.New("no"))), 0, "late maybe"},
 		{declare("hangs", hangs), 0, "late maybe"},
 		{declare("paused", returns(nil)), 0, "late"},
 		{declare("no worker", returns(nil), place.Role("worker")), 0, "late"},

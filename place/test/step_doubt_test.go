@@ -67,7 +67,7 @@ func TestFirstStepIsUndoneAfterEarlyCrash(t *testing.T) {
 		}
 		return 0, ctx.Err()
 	}
-	refund := func(context.Context, int, int) error {
+	refund := func(context.Context, int, string, *int) error {
 		effects.add("refund")
 		return nil
 	}
@@ -88,6 +88,6 @@ func TestFirstStepIsUndoneAfterEarlyCrash(t *testing.T) {
 		if _, err := flow.Wait(ctx, "a"); !errors.Is(err, workflow.ErrCanceled) {
 			t.Errorf("the run returned %v, want ErrCanceled", err)
 		}
-		effects.expect(t, "charge", "charge", "refund") // the second attempt resolves the doubt
+		effects.expect(t, "charge", "refund")
 	}, flow)
 }

@@ -27,7 +27,7 @@ var (
 const approval workflow.Signal[bool] = "approval"
 
 var order = workflow.Define("order", func(r *workflow.Run, o Order) (parcel string, err error) {
-	if _, err := workflow.Step(r, "charge", charge, o, workflow.UndoByID(refund)); err != nil {
+	if _, err := workflow.Step(r, "charge", charge, o, workflow.Undo(refund)); err != nil {
 		return "", err
 	}
 	approved, err := workflow.Await(r, approval, o.ApproveIn)
@@ -37,14 +37,14 @@ var order = workflow.Define("order", func(r *workflow.Run, o Order) (parcel stri
 	if !approved {
 		return "", ErrRejected
 	}
-	return workflow.Step(r, "ship", ship, o, workflow.UndoByID(recall))
+	return workflow.Step(r, "ship", ship, o, workflow.Undo(recall))
 })
 
 func charge(ctx context.Context, o Order) (payment string, err error) {
 	return request(ctx, Request{Action: "charge", Order: o.ID, Cents: o.Cents})
 }
 
-func refund(ctx context.Context, o Order, chargeID string) error {
+func refund(ctx context.Context, o Order, chargeID string, _ *string) error {
 	_, err := request(ctx, Request{Action: "refund", Order: o.ID, Reverses: chargeID})
 	return err
 }
@@ -53,7 +53,7 @@ func ship(ctx context.Context, o Order) (parcel string, err error) {
 	return request(ctx, Request{Action: "ship", Order: o.ID})
 }
 
-func recall(ctx context.Context, o Order, shipID string) error {
+func recall(ctx context.Context, o Order, shipID string, _ *string) error {
 	_, err := request(ctx, Request{Action: "recall", Order: o.ID, Reverses: shipID})
 	return err
 }

@@ -97,8 +97,16 @@ var workMutations = []mutation{
 		name:      "call-is-never-in-doubt",
 		caughtBy:  "place/test.TestNoWrapperHidesDoubtOfCall",
 		changes: change("workflow/entry.go",
-			"e.Uncertain || maybe ||",
-			"e.Uncertain || maybe && !(BUG && isCall) ||"),
+			"e.Uncertain || !isCall || maybe",
+			"e.Uncertain || !isCall || maybe && !BUG"),
+	},
+	{
+		guarantee: 37,
+		name:      "permanent-error-proves-no-effect",
+		caughtBy:  "place/test.TestOnFailureGetsTheRealError",
+		changes: change("place/job_failure.go",
+			"!result.Setback.Unattempted {",
+			"!result.Setback.Unattempted && !(BUG && result.Setback.Permanent) {"),
 	},
 	{
 		guarantee: 38,
@@ -121,9 +129,22 @@ var workMutations = []mutation{
 	},
 	{
 		guarantee: 40,
-		name:      "step-cut-off-by-crash-is-not-in-doubt",
-		caughtBy:  "workflow.TestUndoByIDRunsHoweverTheStepHasEnded",
-		changes:   change("workflow/journal.go", "e.Uncertain = true", "e.Uncertain = e.Uncertain || !BUG"),
+		name:      "step-cut-off-by-crash-is-not-attempted",
+		caughtBy:  "workflow.TestUndoRunsHoweverTheStepHasEnded",
+		changes: change("workflow/journal.go",
+			"e.Uncertain = true\n\t\t\te.recordAttempt(0, \"\")",
+			`if !BUG {
+				e.Uncertain = true
+				e.recordAttempt(0, "")
+			}`),
+	},
+	{
+		guarantee: 40,
+		name:      "caught-step-is-not-undone",
+		caughtBy:  "workflow.TestFailedStepIsUndoneBeforeItsErrorIsReturned",
+		changes: change("workflow/undo.go",
+			"if r.pass.mode == forward && e.owesUndo() {",
+			"if !BUG && r.pass.mode == forward && e.owesUndo() {"),
 	},
 	{
 		guarantee: 41,

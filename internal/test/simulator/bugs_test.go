@@ -100,9 +100,13 @@ var injectedBugs = map[string]injectedBug{
 
 	// Sagas.
 	"failed-step-is-not-undone": bug("workflow/entry.go",
-		"e.undoneByID() && !how.NotNow",
-		"e.undoneByID() && !how.NotNow\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",
-		having(2, func(_ *plan, op *Op) bool { return op.undoneByID() && slices.Contains(op.Outcomes, Permanent) }), notUndone),
+		"func (e entry) attempted() bool {", "func (e entry) attempted() bool {\nif BUG && e.State == stepFailed { return false }",
+		having(2, func(_ *plan, op *Op) bool { return op.needsNoOutcome() && slices.Contains(op.Outcomes, Permanent) }), notUndone),
+	"caught-step-is-not-undone": bug("workflow/undo.go",
+		"if r.pass.mode == forward && e.owesUndo() {", "if !BUG && r.pass.mode == forward && e.owesUndo() {",
+		having(1, func(_ *plan, op *Op) bool {
+			return op.needsNoOutcome() && op.has(Caught) && slices.Contains(op.Outcomes, Permanent)
+		}), notUndone),
 	"timeout-ignores-outbox": bug("workflow/state_timeout.go",
 		"case slices.ContainsFunc(w.signals(), mayArrive()):", "case !BUG && slices.ContainsFunc(w.signals(), mayArrive()):",
 		having(1, func(p *plan, op *Op) bool { return op.Do == Signal && p.op(runToken(op.To)).ID == op.ID-1 }), commitLost),
@@ -114,16 +118,11 @@ var injectedBugs = map[string]injectedBug{
 	"not-now-begins-new-ids": bug("place/retry.go",
 		"s.Blocked = s.NotNow || s.Full", "s.Blocked = s.NotNow && !BUG || s.Full",
 		having(2, beforeWait(Enqueue)), chargedTwice),
-	"not-now-leaves-doubt": bug("place/error_doubt.go",
-		"if e.after > 0 && !e.notNow {", "if e.after > 0 && (BUG || !e.notNow) {",
-		nil, wrongDoubt, ranAfterCancel),
-	"not-now-clears-doubt": bug("place/job_failure.go",
-		"if !answered || p.Doubt == store.InDoubt ||", "if !answered || p.Doubt == store.InDoubt && !(BUG && result.Setback.NotNow) ||",
-		having(1, func(_ *plan, op *Op) bool {
-			return op.To == charge && slices.Equal(op.Outcomes, []Outcome{Temporary, NotNow, Permanent})
-		}), wrongDoubt),
+	"plain-error-leaves-no-doubt": bug("place/job_failure.go",
+		"!result.Setback.Unattempted {", "!result.Setback.Unattempted && !(BUG && result.Setback.Permanent) {",
+		having(1, func(p *plan, op *Op) bool { return op.To == charge && endingIn(Enqueue, Permanent)(p, op) }), wrongDoubt),
 	"waiting-call-leaves-no-doubt": bug("workflow/entry.go",
-		"reached := !isCall || !s.unsent", "reached := !isCall || !BUG && !s.unsent",
+		"reached := !s.unsent", "reached := !BUG && !s.unsent",
 		having(1, func(p *plan, op *Op) bool { return p.isStep(op) && endingIn(Call, NotNow)(p, op) }), booksDiffer),
 	"job-ignores-deadline": bug("place/job_deadline.go",
 		"if d.job.deadline <= 0 ||", "if BUG || d.job.deadline <= 0 ||",

@@ -24,6 +24,9 @@ func (a *analysis) checkCourse(r *run, start *Op) {
 	// The steps of the function itself succeed in their order, so their undos begin in reverse.
 	var later *execution
 	for _, op := range start.Body {
+		if op.has(Caught) && op.hasUndoFunc() && a.results[r.token.below(op, 0)].failed { // it is undone at once
+			continue
+		}
 		if op.Undo == nil || op.has(Revised) || len(a.byToken[newToken(op.Undo.ID, 0)]) == 0 {
 			continue
 		}

@@ -11,21 +11,7 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// This file checks the section "Doubt" of docs/failures.md, for steps, calls and OnFailure. An attempt that is neither
-// unanswered nor answered has an error that the simulator cannot classify.
-
-// unanswered reports whether an attempt at a job or a step must leave it in doubt.
-func (e *execution) unanswered() bool {
-	return e.err == nil || e.doubt || e.orphaned || e.contextEnded || e.panicked || e.added && e.waits()
-}
-
-// answered reports whether an attempt at a job or a step has returned an error of its own that leaves no doubt.
-func (e *execution) answered() bool {
-	return e.concluded && !e.unanswered() && e.outcome != Hang && !(e.mayHaveAdded && e.waits())
-}
-
-// saidNotNow reports whether an attempt counts neither as a failure nor as doubt.
-func (e *execution) saidNotNow() bool { return e.answered() && e.directive == NotNow && !e.mayNotWait }
+// This file checks the section "Doubt" of docs/failures.md, for steps, calls and OnFailure.
 
 // checkStepDoubt compares the doubt of a step that is not running with its attempts. mu must be held.
 func (w *world) checkStepDoubt(r *run, step workflow.StepInfo) {
@@ -37,13 +23,12 @@ func (w *world) checkStepDoubt(r *run, step workflow.StepInfo) {
 	if r.controlled || w.forsaken(op) {
 		return
 	}
-	mayLeaveDoubt := func(e *execution) bool { return !e.answered() || op.undoneByID() && !e.saidNotNow() }
-	if step.InDoubt && w.idle(0, now()) && !slices.ContainsFunc(attempts, mayLeaveDoubt) {
-		w.fail(wrongDoubt, w.factsOf(t), "%s of %v is in doubt after %v: %s", t, r.ref, attempts, step.Error)
+	if step.InDoubt && w.idle(0, now()) && len(attempts) == 0 {
+		w.fail(wrongDoubt, w.factsOf(t), "%s of %v is in doubt without an attempt: %s", t, r.ref, step.Error)
 	}
 	// A step that can simply be repeated does not wait until its start is stored.
-	unanswered := func(e *execution) bool { return e.unanswered() && w.idle(e.period.from, e.period.to+recovery) }
-	if step.State == "failed" && !step.InDoubt && !op.undoneByID() && slices.ContainsFunc(attempts, unanswered) {
+	stored := func(e *execution) bool { return op.Undo != nil || w.idle(e.period.from, e.period.to+recovery) }
+	if step.State == "failed" && !step.InDoubt && slices.ContainsFunc(attempts, stored) {
 		w.fail(wrongDoubt, w.factsOf(t), "%s of %v is not in doubt after %v: %s", t, r.ref, attempts, step.Error)
 	}
 }
@@ -68,8 +53,8 @@ func (a *analysis) checkCallAnswered(r *run, op *Op, t token) {
 // childDoubt is in the problem of a run whose child has ended with a step in doubt.
 const childDoubt = "the child has a step in doubt"
 
-// parksForChild reports whether an error is that of a run whose child has had an attempt without an answer. The child
-// may end long after that attempt.
+// parksForChild reports whether an error is that of a run whose child has had a failed attempt. The child may end
+// long after that attempt.
 func (a *analysis) parksForChild(r logRecord) bool {
 	_, problem, _ := strings.Cut(r.text, "problem=")
 	child := a.plan.op(token(mentionedToken.FindString(problem)))
@@ -77,7 +62,7 @@ func (a *analysis) parksForChild(r logRecord) bool {
 		return false
 	}
 	return slices.ContainsFunc(a.executions, func(e *execution) bool {
-		inDoubt := e.role == stepRole && e.err != nil && e.unanswered() && e.period.from < r.at
+		inDoubt := e.role == stepRole && e.err != nil && e.period.from < r.at
 		return inDoubt && slices.Contains(a.plan.lineage(e.op), child)
 	})
 }
@@ -109,12 +94,11 @@ func (a *analysis) checkFailureReports() {
 			return e.from != got.from || e.period.from > got.at || a.lostInFailover(e)
 		})
 		maybe := place.Classify(got.err).Maybe
-		if !maybe && slices.ContainsFunc(attempts, (*execution).unanswered) {
+		if !maybe && len(attempts) > 0 {
 			a.report(wrongDoubt, a.factsOf(job), "OnFailure got %q without doubt, after %v", got.err, attempts)
 		}
-		answered := !slices.ContainsFunc(attempts, func(e *execution) bool { return !e.answered() })
-		if maybe && answered && a.idle(a.execution(got.from).period.from, got.at) {
-			a.report(wrongDoubt, a.factsOf(job), "OnFailure got %q with doubt, after %v", got.err, attempts)
+		if maybe && len(attempts) == 0 && a.idle(a.execution(got.from).period.from, got.at) {
+			a.report(wrongDoubt, a.factsOf(job), "OnFailure got %q with doubt, but no attempt has begun", got.err)
 		}
 		declared := slices.ContainsFunc(attempts, func(e *execution) bool {
 			return errors.Is(e.err, errDeclared) && e.err.Error() == got.err.Error()

@@ -11,6 +11,9 @@ import (
 // settledResult stands for the execution in the result of a step that the operator has settled as done.
 const settledResult = -1
 
+// noResult stands for the execution in the result that an undo has not received.
+const noResult = -2
+
 // stepResult is what a step or a call has returned to its workflow function.
 type stepResult struct {
 	execution int
@@ -53,7 +56,11 @@ func (w *world) noteResult(t token, reply Reply, err error) {
 // reverses. mu must be held.
 func (w *world) checkInput(e *execution, input int) {
 	source, step := w.execution(input), w.plan.parents[e.op.ID]
-	if step.Undo == e.op && step.Do != Child && !step.undoneByID() && input != settledResult && (source == nil || source.op != step) {
+	if input == noResult {
+		w.checkHasNoResult(e, step)
+		return
+	}
+	if step.Undo == e.op && step.Do != Child && input != settledResult && (source == nil || source.op != step) {
 		w.fail(wrongReply, w.factsOf(e.token), "%v is to undo %v, and got the result of %v", e, step, source)
 	}
 	w.tracef("%v has the result of execution %d", e, input)
@@ -62,5 +69,17 @@ func (w *world) checkInput(e *execution, input int) {
 	}
 	if seen, ok := w.results[source.token]; ok && seen.execution != input && !w.undone("", seen.at, seen.at+second) {
 		w.fail(wrongReply, w.factsOf(e.token), "%v got the result of %v, and its function %+v", e, source, seen)
+	}
+}
+
+// checkHasNoResult checks that an undo lacks the result only if its step has returned none. mu must be held.
+func (w *world) checkHasNoResult(undo *execution, step *Op) {
+	_, n := undo.token.parts()
+	seen, returned := w.results[newToken(step.ID, n)]
+	if !returned || seen.failed || undo.node.state == nodeGone || w.forsaken(step) {
+		return
+	}
+	if w.unharmed(seen.at, seen.at+second) && !w.undone("", seen.at, seen.at+second) {
+		w.fail(wrongReply, w.factsOf(undo.token), "%v got no result, and its function %+v", undo, seen)
 	}
 }

@@ -144,9 +144,9 @@ func (w *world) checkGivenUpSteps(r *run) {
 		switch {
 		case saysNotUnderstood(step.Error) && !saysExpired(step.Error) && !w.countsItsWait(t, step.Error):
 			w.fail(innocentGivenUp, []string{otherBuild, "run"}, "%s of %v is %s: %s", t, r.ref, step.State, step.Error)
-		case step.State == "blocked" && w.plan.op(t).undoneByID() && !r.controlled && len(w.deaths) == 0 && w.unharmed(0, now()):
+		case step.State == "blocked" && w.plan.op(t).needsNoOutcome() && !r.controlled && len(w.deaths) == 0 && w.unharmed(0, now()):
 			w.fail(wrongRefusal, w.factsOf(t), "%s needs no outcome, and has parked %v: %s", t, r.ref, step.Error)
-		case step.State == "failed" && isRefused(step) && !w.plan.op(t).undoneByID() && !r.controlled && !r.info.Canceled:
+		case step.State == "failed" && isRefused(step) && !w.plan.op(t).needsNoOutcome() && !r.controlled && !r.info.Canceled:
 			w.fail(wrongRefusal, w.factsOf(t), "%s has not parked %v: %s", t, r.ref, step.Error)
 		case step.Kind == "step" && w.gaveUpEarly(t, step.Error):
 			w.fail(wrongRetry, append(w.factsOf(t), "gave up early"), "%s of %v is %s: %s", t, r.ref, step.State, step.Error)

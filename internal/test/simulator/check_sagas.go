@@ -10,7 +10,7 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// checkUndoneID checks the arguments of an UndoByID. mu must be held.
+// checkUndoneID checks the arguments of the Undo of a Step. mu must be held.
 func (w *world) checkUndoneID(step, input token, id string) {
 	otherID := len(w.charges[step]) > 0 && w.chargedKeys[id] != step
 	if input != step || otherID && !w.forsaken(w.plan.op(step)) && len(w.restores) == 0 {

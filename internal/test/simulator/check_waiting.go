@@ -19,15 +19,11 @@ const countedWait = "this counts as a failure"
 // diverged is in the error for work that differs from what an earlier attempt has added, if no attempt is left.
 const diverged = "an earlier attempt has added other work of this type"
 
-// noteAddition records whether an effect may keep its attempt from waiting, or put it in doubt. mu must be held.
+// noteAddition records whether an effect may keep its attempt from waiting. mu must be held.
 func (w *world) noteAddition(e *effect) {
 	by := e.by
 	if by == nil || by.role != jobRole && by.role != stepRole {
 		return
-	}
-	if e.op.Do != Call && e.op.Do != Answer && !e.op.has(RolledBack) {
-		by.mayHaveAdded = true
-		by.added = by.added || e.err == nil && e.op.has(Keyless)
 	}
 	if e.op.has(Transacted) && !e.op.has(RolledBack) {
 		by.mayNotWait = true

@@ -84,12 +84,28 @@ func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
 				t := r.token.below(op, i)
 				caught := op.has(Caught) && a.results[t].failed
 				completed := continued || r.info.Status == workflow.Completed
-				if !caught || !completed || !op.undoneByID() { // a run that completes undoes nothing
-					a.checkStep(r, op, t, completed && !caught)
-				}
+				a.checkStep(r, op, t, completed && !caught)
 				if caught {
+					a.checkUndoneFirst(r, op, t)
 					a.checkBooks(r, op.Else, continued)
 				}
+			}
+		}
+	}
+}
+
+// checkUndoneFirst checks that a function has not continued after the error of a step until that was undone.
+func (a *analysis) checkUndoneFirst(r *run, op *Op, t token) {
+	if !op.hasUndoFunc() || op.times() > 1 || len(a.byToken[t]) == 0 || r.controlled || len(a.restores) > 0 {
+		return
+	}
+	_, n := t.parts()
+	undos := a.byToken[newToken(op.Undo.ID, n)]
+	for _, next := range op.Else {
+		for _, e := range a.byToken[r.token.below(next, 0)] {
+			undoneBefore := func(undo *execution) bool { return undo.succeeded() && undo.period.to <= e.period.from }
+			if !slices.ContainsFunc(undos, undoneBefore) {
+				a.report(notUndone, a.runFacts(r), "%v began before the failed %s was undone: %v", e, t, undos)
 			}
 		}
 	}

@@ -31,7 +31,7 @@ type meaning struct {
 	// own is false if it comes from a callee.
 	directive Outcome
 	own       bool
-	// doubt means that the error must put a job or a step in doubt.
+	// doubt means that the error is no final answer to a Call.
 	doubt bool
 }
 
@@ -88,15 +88,6 @@ func (e *execution) meaningOfChain() meaning {
 		m.own = true
 	}
 	return m
-}
-
-// reachesProvider reports whether the outcome of a job or a step allows that it has taken effect.
-func (e *execution) reachesProvider() bool {
-	if isChain(e.outcome) {
-		m := e.meaningOfChain()
-		return m.doubt || e.op.undoneByID() && m.directive != NotNow
-	}
-	return e.op.undoneByID() || e.outcome != Refusal && (e.outcome != Panic || e.role == stepRole)
 }
 
 // offline returns the error for the outcome Offline.

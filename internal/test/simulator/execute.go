@@ -155,7 +155,6 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	case Offline:
 		return w.offline(e)
 	case Panic:
-		w.locked(func() { e.panicked = true })
 		w.finish(e, errFailed)
 		panic(scripted + " panic")
 	case Timeout:

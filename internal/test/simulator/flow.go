@@ -221,11 +221,10 @@ func (f *flow) options(op *Op, t token) []workflow.StepOption {
 		declaration, key := splitAddress(undo.To)
 		return append(opts, f.build.processes[declaration].undoCall(key, m, f.w.stepOptions(undo)...))
 	}
-	if op.undoneByID() {
-		return append(opts, workflow.UndoByID(func(ctx context.Context, input Message, id string) error {
+	if op.Do == Activity {
+		return append(opts, workflow.Undo(func(ctx context.Context, input Message, id string, result *Reply) error {
 			f.w.locked(func() { f.w.checkUndoneID(t, input.Token, id) })
-			_, err := runStep(ctx, m)
-			return err
+			return runUndo(ctx, m, result)
 		}, f.w.stepOptions(undo)...))
 	}
 	if op.Do == Call {
@@ -236,10 +235,18 @@ func (f *flow) options(op *Op, t token) []workflow.StepOption {
 
 // undoStep reverses a step whose input is an I.
 func undoStep[I any](m Message, opts ...workflow.StepOption) workflow.StepOption {
-	return workflow.Undo(func(ctx context.Context, _ I, result Reply) error {
-		_, err := runStep(ctx, Message{Token: m.Token, State: result.Execution})
-		return err
+	return workflow.Undo(func(ctx context.Context, _ I, _ string, result *Reply) error {
+		return runUndo(ctx, m, result)
 	}, opts...)
+}
+
+func runUndo(ctx context.Context, m Message, result *Reply) error {
+	m.State = noResult
+	if result != nil {
+		m.State = result.Execution
+	}
+	_, err := runStep(ctx, m)
+	return err
 }
 
 const (

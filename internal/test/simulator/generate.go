@@ -88,7 +88,6 @@ func Generate(seed uint64) *Scenario {
 	s.AbsentReads = g.oneIn(3)
 	s.Devices = s.Seed%5 < 2
 	s.Shifts = s.Seed%3 == 1
-	g.addUndosByID()
 	g.addLateSignal()
 	if g.oneIn(3) {
 		s.Limits.Memory = pick(g, 128<<10, 512<<10, 4<<20)

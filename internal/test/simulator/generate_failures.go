@@ -128,14 +128,6 @@ func (g *generator) shortenRetention() {
 	}
 }
 
-func (g *generator) addUndosByID() {
-	for op := range g.scenario.ops() {
-		if op.Do == Activity && op.Undo != nil && op.Undo.Do == Activity && g.oneIn(2) {
-			op.Flags = append(op.Flags, ByID)
-		}
-	}
-}
-
 const lateSignalPause = 8 * second
 
 // addLateSignal lets a turn signal a run in time, while a pause keeps the signal back beyond the timeout.

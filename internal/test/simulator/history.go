@@ -138,15 +138,10 @@ type execution struct {
 	// contextEnded means that the context of a job, a step or the consumer was done when it returned.
 	contextEnded bool
 	deadline     Duration // of the context of a job or a step
-	// concluded means that a job or a step has got as far as its outcome.
-	concluded, panicked bool
-	meaning             // of err
+	meaning               // of err
 	// mayNotWait means that it may have had an effect after which a wait counts as a failure. transacted means that it
 	// has added work without a key in a transaction, which is such an effect.
 	mayNotWait, transacted bool
-	// mayHaveAdded means that it has tried to add a post, a job, a run or a signal, and added that it has done so
-	// without a key. A wait then leaves doubt.
-	mayHaveAdded, added bool
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
 

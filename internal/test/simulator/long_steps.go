@@ -77,7 +77,7 @@ func (g *generator) addLongSteps() {
 		if g.oneIn(3) && !op.has(Counted) {
 			op.Flags = append(op.Flags, Counted)
 		}
-		if g.oneIn(3) && !op.has(Stoppable) && !p.isUndo(op) && (op.Undo == nil || op.undoneByID()) {
+		if g.oneIn(3) && !op.has(Stoppable) && !p.isUndo(op) && (op.Undo == nil || op.needsNoOutcome()) {
 			op.Flags = append(op.Flags, Stoppable)
 		}
 	}
@@ -90,7 +90,6 @@ func (g *generator) addStoppedRun() {
 	long.Flags = []Flag{Stoppable}
 	long.Takes = pick(g, 4*second, 6*second)
 	if g.oneIn(2) {
-		long.Flags = append(long.Flags, ByID)
 		long.Undo = g.newOp(Activity)
 	}
 	if g.oneIn(3) {

@@ -45,20 +45,12 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 		w.checkCarried(e, carried)
 		e.deadline = Duration(deadline.Sub(firstStep))
 	})
-	// A step must not charge and then return an error that denies it, so its calls come first.
-	callsFirst := e.role == stepRole && len(e.op.Body) > 0
-	if !callsFirst && e.reachesProvider() {
-		n.charge(e, key)
-	}
+	n.charge(e, key) // no error proves that nothing has happened
 	err = sleepFor(ctx, e.op.Takes)
 	if err == nil {
 		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: key}.performAll(e.op.Body, e.token)
 	}
-	if callsFirst && (err == nil && e.reachesProvider() || e.doubt) {
-		n.charge(e, key)
-	}
 	if err == nil {
-		w.locked(func() { e.concluded = e.outcome != Death })
 		err = n.conclude(ctx, e)
 	}
 	if err == nil {

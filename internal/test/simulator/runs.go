@@ -173,8 +173,8 @@ func withRun(f func(o operator, r *run, byCommand bool) error) func(operator, *A
 	}
 }
 
-// checkNotCanceled checks that a canceled run attempts a step only if an earlier attempt may have taken effect. mu
-// must be held.
+// checkNotCanceled checks that a canceled run attempts a step only if it needs the outcome of an earlier
+// attempt. mu must be held.
 func (w *world) checkNotCanceled(e *execution) {
 	r := w.runs[w.plan.runOfToken(e.token)]
 	if r == nil || r.canceledAt > now()-second || r.deleted || w.restoredCluster() || !w.unharmed(0, now()) {
@@ -184,11 +184,8 @@ func (w *world) checkNotCanceled(e *execution) {
 	if w.plan.isUndo(e.op) || cleansUp {
 		return
 	}
-	inDoubt := func(earlier *execution) bool {
-		refused := earlier.outcome == Refusal && errors.Is(earlier.err, errRefused)
-		return earlier != e && !earlier.saidNotNow() && (!refused || e.op.Undo != nil)
-	}
-	if e.op.undoneByID() || e.op.has(Stoppable) || !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
+	inDoubt := func(earlier *execution) bool { return earlier != e }
+	if e.op.needsNoOutcome() || e.op.has(Stoppable) || !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
 		w.fail(ranAfterCancel, w.runFacts(r), "%v began, but %v was canceled at %v", e, r.ref, r.canceledAt)
 	}
 }

@@ -193,7 +193,6 @@ const (
 	Hasty      Flag = "hasty"     // the step has two attempts of three seconds
 	Brief      Flag = "brief"     // the step is retried for five seconds
 	Revised    Flag = "revised"   // the step is only in builds that are Revised
-	ByID       Flag = "by-id"     // the step has an UndoByID, and charges whatever its error says
 	Caught     Flag = "caught"    // the workflow function continues after the error of the step
 	Novel      Flag = "novel"     // builds of the Original shape neither send nor know the message
 	Natural    Flag = "natural"   // the idempotency key does not contain the id of the job or step
@@ -271,7 +270,11 @@ func (d *Duration) UnmarshalText(text []byte) error {
 
 func (o *Op) has(f Flag) bool { return slices.Contains(o.Flags, f) }
 
-func (o *Op) undoneByID() bool { return o.has(ByID) && o.Undo != nil }
+// hasUndoFunc reports whether a step has an Undo, which runs whatever the outcome, and not an UndoCall.
+func (o *Op) hasUndoFunc() bool { return o.Undo != nil && o.Undo.Do == Activity }
+
+// needsNoOutcome reports whether a step may end in doubt, because its undo reverses whatever has happened.
+func (o *Op) needsNoOutcome() bool { return o.Do == Activity && o.hasUndoFunc() }
 
 func (o *Op) times() int { return max(o.Times, 1) }
 

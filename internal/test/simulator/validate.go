@@ -23,7 +23,7 @@ var (
 	allMarks = []Outcome{Temporary, Progress, Permanent, NotNow}
 	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
-		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, ByID, Expiring, Transacted, Contended, RolledBack,
+		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, Expiring, Transacted, Contended, RolledBack,
 		Stoppable, Counted}
 )
 

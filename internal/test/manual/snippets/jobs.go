@@ -32,28 +32,31 @@ type Charged struct {
 	ID      string
 }
 
-type NotCharged struct {
-	Invoice           int
-	Declined, InDoubt bool
+type Declined struct{ Invoice int }
+
+type Unconfirmed struct {
+	Invoice int
+	Reason  string
 }
 
-func (Charged) Cast(*Event, *banyan.Self) error    { return nil }
-func (NotCharged) Cast(*Event, *banyan.Self) error { return nil }
+func (Charged) Cast(*Event, *banyan.Self) error     { return nil }
+func (Declined) Cast(*Event, *banyan.Self) error    { return nil }
+func (Unconfirmed) Cast(*Event, *banyan.Self) error { return nil }
 
 var charges = place.Jobs("charge", func(ctx context.Context, inv Invoice) error {
 	id, err := service.Use[Bank](ctx).Charge(ctx, place.JobID(ctx), inv)
 	switch {
-	case errors.Is(err, ErrDeclined):
-		return place.Permanent(err)
+	case errors.Is(err, ErrDeclined): // a definite refusal is a result
+		return place.Reply(ctx, Declined{inv.Number})
 	case errors.Is(err, ErrThrottled): // a 429
 		return place.NotNow(err, time.Minute)
 	case err != nil: // such as a 502: the bank may have charged
-		return place.Temporary(err)
+		return err
 	}
 	return place.Reply(ctx, Charged{inv.Number, id})
 },
-	place.OnFailure(func(inv Invoice, err error) NotCharged {
-		return NotCharged{inv.Number, errors.Is(err, ErrDeclined), place.Classify(err).Maybe}
+	place.OnFailure(func(inv Invoice, err error) Unconfirmed {
+		return Unconfirmed{inv.Number, err.Error()}
 	}),
 	place.RetryFor(72*time.Hour),
 	place.Rate(600, time.Minute),

@@ -16,7 +16,7 @@ import (
 // Flows has the functions of the steps.
 type Flows struct {
 	Charge, Ship   func(context.Context, FlowOrder) (string, error)
-	Refund, Recall func(context.Context, FlowOrder, string) error
+	Refund, Recall func(context.Context, FlowOrder, string, *string) error
 }
 
 type FlowOrder struct {

@@ -128,7 +128,7 @@ func (o *customer) correctOutcomes() []string {
 	if o.gaveUp {
 		list = append(list, uncharged, refunded, "failed [charge ship recall refund]")
 	}
-	if undoesByID(o.cents) && o.cancel && o.decision == "approve" {
+	if o.cancel && o.decision == "approve" {
 		list = append(list, "canceled [charge ship recall refund]")
 	}
 	return list
@@ -157,7 +157,7 @@ func (b *bank) check(orders []*customer, shopPoints int64) error {
 			b.problems.Add(fmt.Errorf("order %s is %s, and its wallet has %d points, want %d", o.id, o.status, o.points, -paid))
 		}
 		earned += paid
-		counts[fmt.Sprintf("by id %-5t %s: %s", undoesByID(o.cents), o.name, outcome)]++
+		counts[fmt.Sprintf("careless %-5t %s: %s", isCareless(o.cents), o.name, outcome)]++
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
 		log.Printf("%5d %s", counts[outcome], outcome)
@@ -209,7 +209,7 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		delay = 6 * time.Second // longer than the timeout of a shipment
 	}
 	soak.Sleep(r.Context(), delay)
-	if rand.N(10) == 0 || undoesByID(m.Cents) && m.Reverses == "" && rand.N(3) == 0 {
+	if rand.N(10) == 0 || isCareless(m.Cents) && m.Reverses == "" && rand.N(3) == 0 {
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	}
@@ -223,7 +223,7 @@ func (b *bank) apply(key string, m request) bool {
 	if b.voided[key] {
 		return false
 	}
-	if _, known := b.byKey[m.Reverses]; m.Reverses != "" && !known && undoesByID(m.Cents) {
+	if _, known := b.byKey[m.Reverses]; m.Reverses != "" && !known {
 		b.voided[m.Reverses] = true
 		return true
 	}

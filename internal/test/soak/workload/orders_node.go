@@ -73,7 +73,7 @@ var checkout = workflow.Define("checkout", func(r *workflow.Run, p purchase) (st
 		}
 		return move(r, "credit", shopWallet, p.Cents)
 	}, func(r *workflow.Run) error {
-		_, err := workflow.Child(r, "pay", payment, p, workflow.Undo(reversal("refund")))
+		_, err := workflow.Child(r, "pay", payment, p, workflow.Undo(refundPayment))
 		return err
 	}, func(r *workflow.Run) error {
 		approved, err := workflow.Await(r, approval, p.ApproveIn)
@@ -90,7 +90,7 @@ var checkout = workflow.Define("checkout", func(r *workflow.Run, p purchase) (st
 
 // bankStep returns the reference of an action. The bank's refusal is a result, because it rules out any effect.
 func bankStep(r *workflow.Run, p purchase, action, undo string) (string, error) {
-	if undoesByID(p.Cents) {
+	if isCareless(p.Cents) {
 		return carelessStep(r, p, action, undo)
 	}
 	ask := func(ctx context.Context, p purchase) (string, error) {
@@ -103,8 +103,8 @@ func bankStep(r *workflow.Run, p purchase, action, undo string) (string, error) 
 	return reference, err
 }
 
-// undoesByID selects half of the orders.
-func undoesByID(cents int64) bool { return cents%2 == 0 }
+// isCareless selects the half of the orders that uses carelessStep.
+func isCareless(cents int64) bool { return cents%2 == 0 }
 
 // carelessStep is bankStep through an SDK that returns only plain errors, also after the bank has charged.
 func carelessStep(r *workflow.Run, p purchase, action, undo string) (string, error) {
@@ -116,17 +116,25 @@ func carelessStep(r *workflow.Run, p purchase, action, undo string) (string, err
 		return reference, nil
 	}
 	return workflow.Step(r, action, ask, p, workflow.Timeout(5*time.Second), workflow.MaxAttempts(2),
-		workflow.UndoByID(reversal(undo)))
+		workflow.Undo(reversal(undo)))
 }
 
-func reversal(action string) func(context.Context, purchase, string) error {
-	return func(ctx context.Context, p purchase, reference string) error {
-		if reference == "" {
+// reversal reverses a step by its id, which the bank uses as the reference.
+func reversal(action string) func(context.Context, purchase, string, *string) error {
+	return func(ctx context.Context, p purchase, stepID string, reference *string) error {
+		if reference != nil && *reference == "" { // the bank has declined
 			return nil
 		}
-		_, err := askBank(ctx, request{Action: action, Order: p.ID, Cents: p.Cents, Reverses: reference})
+		_, err := askBank(ctx, request{Action: action, Order: p.ID, Cents: p.Cents, Reverses: stepID})
 		return err
 	}
+}
+
+func refundPayment(ctx context.Context, p purchase, _ string, reference *string) error {
+	if reference == nil { // a child that fails undoes its own steps
+		return nil
+	}
+	return reversal("refund")(ctx, p, *reference, reference)
 }
 
 // askBank returns "" if the bank declines.

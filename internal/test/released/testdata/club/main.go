@@ -119,7 +119,12 @@ var (
 				stepsAgain.Add(1)
 			}
 			return 100 + i, nil
-		}, i, workflow.Undo(func(_ context.Context, i, fee int) error { undone.Store(i, fee); return nil }))
+		}, i, workflow.Undo(func(_ context.Context, i int, _ string, fee *int) error {
+			if fee != nil {
+				undone.Store(i, *fee)
+			}
+			return nil
+		}))
 		if err != nil {
 			return 0, err
 		}

@@ -118,7 +118,12 @@ var (
 				return 0, place.Temporary(errors.New("pending"))
 			}
 			return 100 + i, nil
-		}, i, workflow.MaxAttempts(1), workflow.Undo(func(_ context.Context, i, _ int) error { undone.Store(i, true); return nil }))
+		}, i, workflow.MaxAttempts(1), workflow.Undo(func(_ context.Context, i int, _ string, sum *int) error {
+			if sum != nil {
+				undone.Store(i, true)
+			}
+			return nil
+		}))
 		if err != nil {
 			return 0, err
 		}
