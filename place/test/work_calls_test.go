@@ -46,7 +46,7 @@ func withStoredWork(t *testing.T, run func(context.Context, string) error, test 
 	w.owners = place.Entities("owner", zeroState[fund], place.Transactional(), place.Shards(1))
 	w.flow = workflow.Define("work", func(r *workflow.Run, kind string) (bool, error) {
 		step := func(ctx context.Context, kind string) (bool, error) { return true, place.Temporary(run(ctx, kind)) }
-		return workflow.Step(r, "step", step, kind, workflow.Undo(func(context.Context, string, string, *bool) error { return nil }))
+		return workflow.Step(r, "step", step, kind, workflow.UndoCall(funds.Of("undo"), readFund{})) // so a failure parks
 	})
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 		c.AddWithRoles("worker")
