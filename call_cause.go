@@ -95,6 +95,9 @@ func (c *call) endTicket(err error) {
 	} else if j != nil && (c.state.Load()&callDone != 0 || errors.Is(err, ErrNotDelivered)) { // else the caller has given up
 		j.Record(nil, err)
 	}
+	if c.told() == unchangedLoad {
+		c.ticket.Unchanged()
+	}
 	_ = c.ticket.End(err) // it differs only for a call with a key
 	c.ticket = nil
 }

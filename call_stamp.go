@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/latency"
@@ -17,18 +18,23 @@ import (
 // callKey is the CallOption place.Once. callStamp is how callVia passes the stamp of an attempt to sendQuery.
 type (
 	callOnce  turn.Key
-	callStamp struct{ stamp string }
+	callStamp struct {
+		stamp  string
+		ticket turn.Ticket
+	}
 )
 
 func (callOnce) callOption()   {}
 func (*callStamp) callOption() {}
 
+func (o callOnce) IdempotencyKey() turn.Key { return turn.Key(o) }
+
 var errNoOnce = fmt.Errorf("%w: place.Once needs an entity or a singleton as the destination", errors.ErrUnsupported)
 
 func onceIn(opts []CallOption) turn.Key {
 	for _, o := range opts {
-		if key, ok := o.(callOnce); ok && key.ID != "" {
-			return turn.Key(key)
+		if keyed, ok := o.(turn.Keyed); ok && keyed.IdempotencyKey().ID != "" {
+			return keyed.IdempotencyKey()
 		}
 	}
 	return turn.Key{}
@@ -43,6 +49,20 @@ func stampIn(opts []CallOption) (string, error) {
 		return "", errNoOnce
 	}
 	return "", nil
+}
+
+// unchangedLoad is the load in the reply to a stamped call that has changed nothing. Such a call never asks for the
+// real one, and no mailbox is that long.
+var unchangedLoad = Load{Known: true, Backlog: math.MaxInt32}
+
+// reportUnchanged passes on what the reply to an attempt of callStamped says.
+func reportUnchanged(c *call, opts []CallOption) {
+	if len(opts) == 0 || c.told() != unchangedLoad {
+		return
+	}
+	if s, ok := opts[len(opts)-1].(*callStamp); ok {
+		s.ticket.Unchanged()
+	}
 }
 
 // callStamped is callVia for a destination that stamps its calls.
@@ -70,6 +90,7 @@ func (o *outgoing) callStamped(ctx context.Context, n *Node, s turn.Stamper, opt
 		stamp callStamp
 		opts  [2]CallOption
 	}{}
+	last.stamp.ticket = t
 	opts = append(append(last.opts[:0], opts...), &last.stamp)
 	if j := t.Journal(); j == nil {
 		r, err = o.callAttempts(ctx, n, opts, until, t)
@@ -114,6 +135,12 @@ type stampedReply struct {
 	heldReply
 	payload *payload
 	stamp   string
+}
+
+func (r *stampedReply) Unchanged() {
+	if r.c != nil {
+		r.c.load = unchangedLoad
+	}
 }
 
 func (r *stampedReply) Stamp() string { return r.stamp }

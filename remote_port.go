@@ -119,7 +119,7 @@ func (p *Port) complete(rt ReplyType, value any, err error, co *sched.Coro) {
 		err = rt.meaning(err)
 	}
 	c.err = err
-	if c.asks {
+	if c.asks || c.stamp != "" {
 		c.load = rt.Load
 	}
 	c.finish(rt.gen, co)
@@ -332,6 +332,7 @@ func callFrom(l *remoteNode, b *Body, q *Self) envelope {
 	if b.Timeout > 0 { // not through begin, which would wake the sweeper
 		c.deadline.Store(l.n.in(b.Timeout))
 	}
+	c.load = Load{}
 	c.asks, c.stamp, c.note = b.Asks, b.Stamp, q.annotate(rec, carry.Set(b.Carried))
 	return envelope{rec: rec, ptr: unsafe.Pointer(c), gen: gen, size: uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31)) + uint32(len(b.Carried))}
 }

@@ -318,6 +318,9 @@ func (a *activation) rejectTurn(cause error) {
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool { return o.cast != nil })
 	for i, o := range a.pending {
 		switch {
+		case o.turn == a.turn && o.call != nil && o.call.earlier != nil: // a probe
+			a.pending[i].reply = replayed{o.call.reply, o.call.earlier}
+			o.call.outcome = o.call.earlier
 		case o.turn == a.turn:
 			a.pending[i].reply = (replaced{o.reply, cause})
 			if o.call != nil {

@@ -9,7 +9,9 @@ import (
 
 // deferredCalls has calls by the ids of their receipts. Only put needs it to be non-nil.
 type deferredCalls struct {
-	byID    map[string]*stampedCall
+	byID map[string]*stampedCall
+	// moved has the ids of those that have taken another position, by their encoded stamps: see findElsewhere.
+	moved   map[string]string
 	pruneAt int // the number of calls above which the expired ones are dropped
 }
 
@@ -27,11 +29,29 @@ func (d *deferredCalls) get(s *stamp) *stampedCall {
 	return d.byID[s.receiptID()]
 }
 
-func (d *deferredCalls) put(c *stampedCall) { d.byID[c.receiptID()] = c }
+// sentAs returns the call that has arrived with a stamp, of which text is the encoding.
+func (d *deferredCalls) sentAs(s *stamp, text string) *stampedCall {
+	if d.len() > 0 && d.moved[text] != "" {
+		return d.byID[d.moved[text]]
+	}
+	return d.get(s)
+}
+
+func (d *deferredCalls) put(c *stampedCall) {
+	d.byID[c.receiptID()] = c
+	if !c.moved {
+		return
+	}
+	if d.moved == nil {
+		d.moved = map[string]string{}
+	}
+	d.moved[c.text] = c.receiptID()
+}
 
 func (d *deferredCalls) remove(s *stamp) {
-	if d.len() > 0 {
+	if c := d.get(s); c != nil {
 		delete(d.byID, s.receiptID())
+		delete(d.moved, c.text)
 	}
 }
 
@@ -49,5 +69,6 @@ func (d *deferredCalls) prune(horizon func() int64) {
 	}
 	before := horizon()
 	maps.DeleteFunc(d.byID, func(_ string, c *stampedCall) bool { return c.reply == nil && storedTime(c.expires) < before })
+	maps.DeleteFunc(d.moved, func(_, id string) bool { return d.byID[id] == nil })
 	d.pruneAt = 2*len(d.byID) + 16
 }

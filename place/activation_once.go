@@ -62,6 +62,11 @@ type stampedCall struct {
 	text    string // the encoded stamp
 	expires time.Time
 	cause   cause
+	// earlier is the stored outcome of a call that runs as a probe, or nil.
+	earlier []byte
+	// replaces says that the call has a stored outcome, which says that neither it nor its own calls changed anything.
+	replaces bool
+	moved    bool // its id is not that in text: see findElsewhere
 
 	// Guarded by activation.mu.
 	reply    turn.Stamped // nil until it is answered
@@ -136,6 +141,9 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	case found.Outcome != nil:
 		a.createsNothing()
 		replay(r, found.Outcome)
+		if found.Outcome[0] == outcomeUnchanged {
+			r.Unchanged()
+		}
 		l.renew(c, found)
 	default:
 		if c.sort == stampOnce {
@@ -161,6 +169,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 func (c *stampedCall) open(a *activation) *cause {
 	c.expires = a.clock().Now().Add(c.ttl)
 	c.cause = cause{a: a, call: c, lineage: c.lineage, until: time.Now().Add(c.ttl), work: c.work, workTTL: c.workTTL}
+	c.cause.reopensAll = c.replaces && !c.resent // if it is resent, this run may have had an effect already
 	return &c.cause
 }
 
@@ -220,6 +229,9 @@ func (l *callLedger) renew(c *stampedCall, found store.Receipt) {
 		found.Outcome, found.Detail = unknownOutcome, ""
 	}
 	a.work().addReceipts(found)
+	if pointer, needed := pointerTo(&c.stamp, found); needed && c.isOwn(found) {
+		a.work().addReceipts(pointer)
+	}
 }
 
 var (
@@ -247,15 +259,30 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		return found, waits, err
 	}
 	found, err = l.receiptOf("", &c.stamp)
+	if position := c.position(); err == nil && c.rank > 0 && !c.isOwn(found) {
+		found, err = l.findElsewhere(c, found)
+		c.moved = c.position() != position
+		if err == nil && c.moved {
+			if waits, err = l.waitForFirst(c, r); waits {
+				return found, true, nil
+			}
+		}
+	}
 	if err != nil || found.Outcome == nil {
 		return found, false, err
 	}
-	same := c.matches(fingerprint{found.Digest, found.Detail})
+	same := c.isOwn(found)
 	switch kind := found.Outcome[0]; {
-	case c.reopen && (kind == outcomeRefusal || kind == outcomeUnchanged), c.idempotent && (!same || kind == outcomeUnknown):
+	case c.reopen && (kind == outcomeRefusal || kind == outcomeUnchanged):
+		c.replaces = kind == outcomeUnchanged && parseDetail(found.Detail).rank > 0 // 116a1a9d has not looked at its calls
+		return store.Receipt{}, false, nil
+	case c.idempotent && (!same || kind == outcomeUnknown):
 		return store.Receipt{}, false, nil
 	case !same:
 		err = c.mismatch()
+	case kind == outcomeUnchanged && a.mayProbe(c):
+		c.earlier = found.Outcome
+		return store.Receipt{}, false, nil
 	}
 	return found, false, err
 }
@@ -373,7 +400,7 @@ func (l *callLedger) answered(reply turn.Reply, direct bool) *stampedCall {
 	if i := slices.IndexFunc(l.served, func(c *stampedCall) bool { return c.text == r.Stamp() }); i >= 0 {
 		c = l.served[i]
 	} else if s, err := parseStamp(r.Stamp()); err == nil {
-		c = l.deferred.get(&s)
+		c = l.deferred.sentAs(&s, r.Stamp())
 	}
 	if c == nil || c.reply != nil {
 		return nil
@@ -429,8 +456,11 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 	case c.sort != stampDerived || effect:
 	case c.outcome[0] == outcomeError:
 		c.outcome = append([]byte{outcomeRefusal}, c.outcome[1:]...)
-	case c.outcome[0] == outcomeValue:
+	case c.outcome[0] == outcomeValue && !c.cause.changed.Load():
 		c.outcome = append([]byte{outcomeUnchanged}, c.outcome[1:]...)
+	}
+	if c.sort == stampDerived && !effect && !c.cause.changed.Load() {
+		c.reply.Unchanged()
 	}
 	c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry
 	if c.stored && !c.inRecord {
@@ -488,6 +518,9 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 		}
 	}
 	r.put(receipt)
+	if pointer, needed := pointerTo(&c.stamp, receipt); needed {
+		r.put(pointer)
+	}
 	r.keepForWork(c, receipt)
 }
 
@@ -516,6 +549,9 @@ func (r *receipts) keepForWork(c *stampedCall, receipt store.Receipt) {
 	keep(&c.stamp)
 	for _, waiter := range c.waiters {
 		s, _ := parseStamp(waiter.Stamp()) // receive has checked it
+		if s.sort == stampDerived {
+			s = s.at(c.position())
+		}
 		keep(&s)
 	}
 }

@@ -212,6 +212,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		if c := a.cause.Load(); c != nil && c.work != "" && !a.hasReplied() { // a deferred reply may be a failure
 			c.renewTrail()
 		}
+		a.judgeProbe()
 		err = a.complete()
 		if c := a.cause.Load(); c != nil && err != nil {
 			c.closeTrail()

@@ -5,7 +5,6 @@ package place
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -20,8 +19,7 @@ import (
 )
 
 // A handler may run again until its turn commits. Each run has the same cause, and derives the ids of its calls from
-// it: the cause, the destination, the type of the message, and a number. The destination stores the outcome under
-// that id, so a later run gets the same one. journal.go covers the destinations that cannot.
+// it: see call_series.go. journal.go covers the destinations that store no receipts.
 
 // TurnID returns an ID for the message that self is handling. The ID differs between messages, and stays the same
 // when a turn runs again, as it does after a crash or when a post or reminder is retried. Use it as an idempotency
@@ -65,6 +63,13 @@ type cause struct {
 	saving  atomic.Bool                       // this run has begun to store its trail
 	handled atomic.Bool                       // the outcome of the turn is being stored
 
+	// reopensAll says that an earlier run has changed nothing, not even by its calls, and that this one replaces it.
+	reopensAll bool
+	// probeFailed says that the turn is a probe, and has tried to send something: see activation_probe.go.
+	probeFailed atomic.Bool
+	// changed says that a call or a transaction of this run may have had an effect.
+	changed atomic.Bool
+
 	// occurrence is when a reminder was due, or 0. catchesUp says that it is handled on its own after a restore.
 	occurrence int64
 	catchesUp  bool
@@ -82,27 +87,11 @@ type cause struct {
 
 // nestedCalls is what one run of a turn has called.
 type nestedCalls struct {
-	series map[string]*series // by destination and type of message
+	numbers callNumbers
 	// last has the writing calls that were answered since the latest one began.
 	last []answered
 	// reopened has the ids of the calls after which the previous run failed.
 	reopened []string
-}
-
-// series numbers the calls of one type to one destination.
-type series struct {
-	last int
-	// unused has the numbers of calls that got no outcome. The same message takes its number again, so the numbers do
-	// not depend on how often a handler has retried.
-	unused map[string]unusedNumber // by the digest of the message, which ignores times
-	// diverged says that an earlier run made other calls, so the numbers of this one identify nothing.
-	diverged bool
-}
-
-type unusedNumber struct {
-	number int
-	// sent is the message if it may have taken effect. Only the very same one may then take its number.
-	sent reflect.Value
 }
 
 type answered struct {
@@ -163,65 +152,39 @@ func (c *cause) legacyID() string {
 	return c.item
 }
 
-// nestedCall is one call of a run, from derive until end.
-type nestedCall struct {
-	cause   *cause
-	series  *series
-	number  int
-	writes  bool
-	message reflect.Value // invalid if there is none
-	stamp
-}
-
-var errDiverged = fmt.Errorf("%w: an earlier attempt of the calling handler made this call with another message; make the same "+
-	"calls in each attempt, or use place.Post", ErrKeyReused)
-
-// derive returns the next call of a series. It must be ended.
+// derive implements rerunner.
 func (c *cause) derive(to, message string, content reflect.Value, writes bool, deadline time.Time) (*nestedCall, error) {
+	if writes && c.isProbe() {
+		return nil, c.failProbe()
+	}
 	if err := c.beginCalls(); err != nil {
 		return nil, err
 	}
-	var f fingerprint
-	if content.IsValid() {
-		f = nestedFingerprint(content)
-	}
 	a, now := c.a, c.a.clock().Now()
-	n := &nestedCall{cause: c, writes: writes, message: content}
-	n.sort, n.fingerprint, n.ttl = stampDerived, f, max(time.Until(c.until), time.Until(deadline)+clockSkew)
+	n := newNestedCall(to, content, writes)
+	n.cause, n.ttl = c, max(time.Until(c.until), time.Until(deadline)+clockSkew)
 	id, legacy := c.id(), c.legacyID()
-	prefix := digestOf(a.name, id, to, message)
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	n.series = c.nested.series[prefix]
-	if n.series == nil {
-		n.series = &series{}
-		c.nested.series[prefix] = n.series
+	if err := c.nested.numbers.begin(n, digestOf(a.name, id, to, message)); err != nil {
+		return nil, err
 	}
-	if n.series.diverged {
-		return nil, errDiverged
-	}
-	if u, ok := n.series.unused[f.digest]; ok && (!u.sent.IsValid() || reflect.DeepEqual(u.sent.Interface(), content.Interface())) {
-		n.number = u.number
-		delete(n.series.unused, f.digest)
-	} else {
-		n.series.last++
-		n.number = n.series.last
-	}
-	n.id = fmt.Sprintf("%x.%d", prefix, n.number)
 	if legacy != id {
-		n.stableID, n.id = n.id, fmt.Sprintf("%x.%d", digestOf(a.name, legacy, to, message), n.number)
+		n.stableID, n.id = n.id, callID(digestOf(a.name, legacy, to, message), n.number)
 	}
 	n.instance = c.instance
 	n.work, n.workTTL = c.work, c.workTTL
 	if c.origin != "" {
 		n.origin = digestOf(c.root(), to, message, strconv.Itoa(n.number))
 	}
-	n.reopen = slices.Contains(c.nested.reopened, n.receiptID())
+	n.reopen = c.reopensAll || slices.Contains(c.nested.reopened, n.receiptID())
+	// Without receipts of its own, the turn runs in each attempt of its caller, whose reads must not go stale.
+	n.probe = c.call != nil && c.call.causeOnly && (c.call.probe || c.call.reopen)
 	if writes {
 		c.nested.last = nil
 	}
-	if c.call != nil && c.call.sort == stampOnce {
+	if c.call != nil && c.call.reusable() {
 		// If the key expired before this call's receipt, a new use of the key would skip the call.
 		c.call.keepUntil(now.Add(n.ttl + clockSkew))
 	}
@@ -237,33 +200,15 @@ func (c *cause) builtOnLast() {
 	}
 }
 
-// end notes the result of the call. deduplicated says that the destination recognizes a repeat.
-func (n *nestedCall) end(err error, deduplicated bool) {
-	if !n.writes {
-		return
+// callEnded is the turn's part of nestedCall.end.
+func (c *cause) callEnded(n *nestedCall, end callEnd) {
+	if end.deduplicated && end.mayHaveChanged() {
+		c.changed.Store(true)
 	}
-	_, ofRuntime := err.(*banyan.OpError)
-	noOutcome := errors.Is(err, banyan.ErrNotDelivered) || !ofRuntime && isTemporary(err) || ofRuntime && deduplicated
-	inDoubt := !errors.Is(err, banyan.ErrNotDelivered) && (ofRuntime || errors.Is(err, context.Canceled))
-	diverged := errors.Is(err, ErrKeyReused) && deduplicated
-
-	n.cause.a.mu.Lock()
-	defer n.cause.a.mu.Unlock()
-	switch nested := n.cause.nested; {
-	case noOutcome && n.digest != "":
-		if n.series.unused == nil {
-			n.series.unused = map[string]unusedNumber{}
-		}
-		u := unusedNumber{number: n.number}
-		if inDoubt {
-			u.sent = n.message
-		}
-		n.series.unused[n.digest] = u
-	case noOutcome, ofRuntime:
-	case diverged:
-		n.series.diverged = true
-	case len(nested.last) < maxAnswered:
-		nested.last = append(nested.last, answered{n.receiptID(), err})
+	c.a.mu.Lock()
+	defer c.a.mu.Unlock()
+	if c.nested.numbers.end(n, end) && len(c.nested.last) < maxAnswered {
+		c.nested.last = append(c.nested.last, answered{n.receiptID(), end.err})
 	}
 }
 
@@ -275,6 +220,8 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 		message += " read"
 	} else if to.Saved {
 		content = placehook.ComparedValue(ctx, query)
+	} else if c.isProbe() {
+		return nil, c.failProbe()
 	} else {
 		c.builtOnLast() // the callee may call a saved process
 	}
@@ -291,6 +238,7 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 	var journal *journalEntry
 	if n.writes && !to.Receipts && !idempotent {
 		journal = n.journal()
+		c.changed.Store(true)
 	}
 	t, err := n.ticket(ctx, to.Name, journal)
 	if err != nil {
@@ -310,12 +258,12 @@ func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntr
 	if journal != nil {
 		t.journal = journal
 	}
-	trail, err := n.cause.loadTrail()
+	trail, err := n.loadTrail()
 	if err == nil {
 		err = t.follow(ctx, trail, to)
 	}
 	if err != nil {
-		n.end(banyan.ErrNotDelivered, false)
+		n.end(callEnd{err: banyan.ErrNotDelivered})
 	}
 	return t, err
 }

@@ -93,7 +93,7 @@ func (c *cause) beginCalls() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if c.nested == nil {
-		c.nested = &nestedCalls{series: map[string]*series{}}
+		c.nested = &nestedCalls{}
 	}
 	c.nested.reopened = append(c.nested.reopened, reopened...)
 	return nil

@@ -47,7 +47,7 @@ func (j *Job[T]) operations() ([]exposed.Operation, error) {
 			return nil, j.Cancel(ctx, r.Key)
 		}
 		// A copy of the request that arrives late must not cancel a later job of that name.
-		return nil, j.sendToDesk(ctx, store.Item{}, Named(r.Key), nil, Once(r.Once))
+		return nil, j.sendToDesk(ctx, store.Item{}, named(r.Key), nil, Once(r.Once))
 	}
 	return []exposed.Operation{
 		{ID: exposed.ID{Verb: exposed.Enqueue, Name: j.d.name}, In: j.arg, Run: enqueue},

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 
@@ -32,6 +33,8 @@ type detail struct {
 	instance string
 	// origin is that of the call's lineage. Only the receipts of keys have it: see keepUndoneOrigin.
 	origin string
+	// rank is that of a derived call's stamp. Only receipts have it.
+	rank int
 }
 
 const (
@@ -48,11 +51,14 @@ func (d detail) encode() string {
 	for _, part := range []string{d.request, d.columns, d.earlier} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
-	if d.instance != "" || d.origin != "" {
+	if d.instance != "" || d.origin != "" || d.rank > 0 {
 		b = append(binary.AppendUvarint(b, uint64(len(d.instance))), d.instance...)
 	}
-	if d.origin != "" {
+	if d.origin != "" || d.rank > 0 {
 		b = append(binary.AppendUvarint(b, uint64(len(d.origin))), d.origin...)
+	}
+	if d.rank > 0 {
+		b = binary.AppendUvarint(b, uint64(d.rank))
 	}
 	return string(b)
 }
@@ -69,6 +75,9 @@ func parseDetail(text string) detail {
 	}
 	if len(in.Rest) > 0 {
 		d.origin = string(in.Bytes())
+	}
+	if len(in.Rest) > 0 {
+		d.rank = int(min(in.Next(), math.MaxInt32))
 	}
 	return d
 }
@@ -139,10 +148,27 @@ func columnsOf(v reflect.Value, name string, times bool) string {
 		if c.Path == "" {
 			c.Values = append(c.Values, name...)
 		}
-		path, values := sha256.Sum256([]byte(c.Path)), sha256.Sum256(c.Values)
-		columns = append(append(columns, path[:pathSize]...), values[:columnSize-pathSize]...)
+		columns = appendColumn(columns, c.Path, c.Values)
 	}
 	return string(columns)
+}
+
+func appendColumn(columns []byte, path string, values []byte) []byte {
+	ofPath, ofValues := sha256.Sum256([]byte(path)), sha256.Sum256(values)
+	return append(append(columns, ofPath[:pathSize]...), ofValues[:columnSize-pathSize]...)
+}
+
+// within returns the fingerprint of a message together with the request that sends it. Equal messages of different
+// requests then do not match.
+func (f fingerprint) within(request string) fingerprint {
+	if request == "" {
+		return f
+	}
+	var d detail
+	if columns := parseDetail(f.detail).columns; columns != "" {
+		d.columns = string(appendColumn([]byte(columns), "\x00request", []byte(request)))
+	}
+	return fingerprint{digestOf(f.digest, request), d.encode()}
 }
 
 // nestedFingerprint ignores times. It is zero for a message that cannot be compared.

@@ -237,23 +237,42 @@ func postponedReminderID(id string, at int64) string {
 }
 
 // scopeOf returns what the work derives from that is added with ctx outside a commit. added is nil if there is nothing.
-func scopeOf(ctx context.Context) (root string, added *positions) {
-	if c, _ := turn.CauseOf(ctx).(*cause); c != nil {
-		return c.root(), &c.added
+func scopeOf(ctx context.Context) (root string, added *positions, _ error) {
+	switch c := turn.CauseOf(ctx).(type) {
+	case *cause:
+		if c != nil {
+			return c.root(), &c.added, nil
+		}
+	case *workRun:
+		if err := c.ready(); err != nil {
+			return "", nil, err
+		}
+		return c.root, &c.added, nil
 	}
-	if j := runningJobOf(ctx); j != nil {
-		return digestOf(j.id, strconv.Itoa(j.round)), &j.added
+	return "", nil, nil
+}
+
+// NewID returns an ID for something that the work of ctx creates, such as an order. Use it in place of a random ID. The
+// n-th call returns the same ID in each run of a turn, job, step, log entry or request with an idempotency key, so a
+// retry sends the same messages. With any other context, the ID is random.
+//
+// Call NewID in a fixed order, and not from several goroutines. An ID has 26 characters, like one from [rand.Text].
+func NewID(ctx context.Context) string {
+	var scope string
+	if r := runOf(ctx); r != nil && r.ready() == nil { // the next round of a job may have the same root
+		scope = strconv.FormatUint(r.trail.Epoch(), 10)
 	}
-	return "", nil
+	id, _ := internals{}.DeriveID(ctx, "\x00id"+scope) // after an error, the work cannot send the id to an entity
+	return cmp.Or(id, rand.Text())
 }
 
 // DeriveID returns a new id for something of the given name that the turn or the job of ctx creates. The n-th call
 // for a name returns the same id whenever that turn or job runs again, also after a restore. It returns "" for any
 // other context.
 func (internals) DeriveID(ctx context.Context, name string) (string, error) {
-	root, added := scopeOf(ctx)
+	root, added, err := scopeOf(ctx)
 	if added == nil {
-		return "", nil
+		return "", err
 	}
 	sort := digestOf(root, "derived", name)
 	if err := added.admit(ctx, sort); err != nil && !inSavedTurn(ctx) {
@@ -265,18 +284,17 @@ func (internals) DeriveID(ctx context.Context, name string) (string, error) {
 // identifyDetached gives an id to a post or a job that does not commit with a turn. tx is its transaction, or nil.
 // Without one, call failed if the work may not have been added.
 //
-// Its position alone would not do. Goroutines run in any order, and a job that resumes where its last attempt has
-// failed adds other work at the same positions. For the same reason the times in a job's work count.
+// Its position alone would not do. Goroutines run in any order, and a rerun may add fewer jobs than the first run.
 func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name string, content reflect.Value) (failed func(), _ error) {
-	root, added := scopeOf(ctx)
+	root, added, err := scopeOf(ctx)
 	if added == nil {
 		item.ID = rand.Text()
-		return func() {}, nil
+		return func() {}, err
 	}
 	var described []byte
 	if name == "" {
-		var err error
-		described, err = codec.Content(content, turn.CauseOf(ctx) == nil)
+		r := runOf(ctx)
+		described, err = codec.Content(content, r != nil && r.idsHaveTimes)
 		if err != nil {
 			described = item.Data
 		}
@@ -288,7 +306,6 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 	item.Instance = newInstance()
 	if tx != nil {
 		item.ID = added.nextIn(tx, sort)
-		noteTransaction(ctx, tx)
 	} else {
 		item.ID = added.next(sort)
 	}

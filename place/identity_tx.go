@@ -25,6 +25,13 @@ func (p *positions) nextWith(ctx context.Context, sort string) (id string, _ err
 // nextIn is next for work that a transaction adds. An attempt that does not commit frees its positions. Each takes the
 // lowest free one, so concurrent transactions get different ids, and together the same ones however often they run.
 func (p *positions) nextIn(tx *db.Tx, sort string) string {
+	id, release := p.take(sort)
+	dbHooks.OnRollback(tx, release)
+	return id
+}
+
+// take returns the id at the lowest free position of a sort, and a function that frees that again.
+func (p *positions) take(sort string) (id string, release func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	key := keyOf(sort)
@@ -37,8 +44,7 @@ func (p *positions) nextIn(tx *db.Tx, sort string) string {
 	} else {
 		p.count[key] = position
 	}
-	dbHooks.OnRollback(tx, func() { p.release(key, position) })
-	return idAt(sort, int(position))
+	return idAt(sort, int(position)), func() { p.release(key, position) }
 }
 
 func (p *positions) release(key sortKey, position int32) {

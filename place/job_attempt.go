@@ -308,8 +308,8 @@ func (r *jobRunner) countSetback(c *courier, item *store.Item, result jobResult)
 	if s.Polls() {
 		if !result.Idle { // a restored job may poll more or less often before it adds its work
 			item.Rounds++
-			item.Added = nil
 		}
+		item.Added = nil
 		item.Trail = calltrail.NextRound(item.Trail)
 	}
 	wait, dead = c.failed(item, s, r.d)

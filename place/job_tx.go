@@ -44,7 +44,7 @@ func (m postedJob) Cast(_ *desk, self *banyan.Self) error {
 }
 
 // addWithTx reports false if the job is to be added now.
-func (j *Job[T]) addWithTx(ctx context.Context, item store.Item, arg T, o PostOption, inTurn bool, key []banyan.CallOption) (bool, error) {
+func (j *Job[T]) addWithTx(ctx context.Context, item store.Item, arg T, o postOptions, inTurn bool, key []banyan.CallOption) (bool, error) {
 	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
 	alone := func(ctx context.Context, arg reflect.Value, key []banyan.CallOption) error {
 		return j.enqueueDetached(ctx, item, *arg.Interface().(*T), o, nil, key)
@@ -57,7 +57,7 @@ type txJob struct {
 	*jobType
 	item   store.Item
 	value  reflect.Value // the argument
-	option PostOption
+	option postOptions
 	inTurn bool
 	key    []banyan.CallOption
 	alone  func(ctx context.Context, argPointer reflect.Value, key []banyan.CallOption) error
@@ -107,7 +107,7 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 
 // cancelWithTx reports false if the job is to be canceled now.
 func (t *jobType) cancelWithTx(ctx context.Context, name string) (bool, error) {
-	o := Named(name)
+	o := named(name)
 	office, err := t.officeOf(ctx)
 	if err != nil || o.check() != nil || !inTx(ctx) {
 		return false, nil
@@ -138,7 +138,7 @@ func (t *jobType) joinJob(ctx context.Context, w txWork) (bool, error) {
 }
 
 // joinDesk is sendToDesk as a part of tx. The item has an id, unless it has a key. A cancellation has no arg.
-func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item store.Item, arg reflect.Value, o PostOption,
+func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item store.Item, arg reflect.Value, o postOptions,
 	once []banyan.CallOption) (txwork.Work, error) {
 	to, err := deskFor(ctx, t, office, item, o, once).locate(ctx)
 	if err == nil {

@@ -12,8 +12,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/addlog"
-	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/itemcodec"
@@ -150,6 +148,13 @@ func (j *Job[T]) EnqueueOnce(ctx context.Context, key banyan.CallOption, arg T, 
 
 func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTurn bool, key ...banyan.CallOption) error {
 	a, _ := hooks.Sender(ctx).(*activation)
+	if once := combine(opts).key; once.ID != "" && inTurn {
+		err := fmt.Errorf("place: add job %q: place.Once does not apply to a job of a turn: use place.Named", j.d.name)
+		refuseTurnOf(ctx, err)
+		return err
+	} else if once.ID != "" {
+		key = []banyan.CallOption{hooks.Once(once)}
+	}
 	if inTurn && a == nil {
 		return fmt.Errorf("place: add job %q: %w", j.d.name, errTurnKilled)
 	}
@@ -178,7 +183,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 }
 
 // enqueueDetached adds a job that does not commit with a turn. err is that of making the item.
-func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o PostOption, err error, key []banyan.CallOption) error {
+func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o postOptions, err error, key []banyan.CallOption) error {
 	failed := func() {}
 	if err == nil && (len(key) == 0 || usersql.TxOf(ctx) != nil) { // else the key is the cause of the desk's turn
 		failed, err = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
@@ -215,9 +220,8 @@ func (j *Job[T]) Cancel(ctx context.Context, name string) error {
 }
 
 func (t *jobType) cancelAtDesk(ctx context.Context, name string) error {
-	// If it ran again after a wait, it would cancel a job whose Enqueue is skipped.
 	return internals{}.AddOnce(ctx, digestOf("cancel", t.d.name, name), "", func() error {
-		return t.sendToDesk(ctx, store.Item{}, Named(name), nil)
+		return t.sendToDesk(ctx, store.Item{}, named(name), nil)
 	})
 }
 
@@ -227,12 +231,9 @@ var errJobNotGiven = errors.New("this node was started without the job type: pas
 type runningJob struct {
 	id         string
 	attempt    int
-	round      int // see store.Item.Rounds
 	answerable bool
 	reply      *atomic.Pointer[store.Item]
-	added      positions
-	trail      *calltrail.Attempt
-	log        *addlog.Attempt
+	run        *workRun
 
 	// These are for StepsOf, and are not set in the context of a step.
 	office    *office

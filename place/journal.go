@@ -204,6 +204,7 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 		}
 	}
 	t.causeOnly = true
+	c.changed.Store(true)
 	return r, t.End(err)
 }
 

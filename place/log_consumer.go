@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/logs"
@@ -46,6 +47,7 @@ func (c *consumer) placed() *declaration { return c.d }
 //
 // Progress is stored under name. A consumer with a new name starts from the oldest entry.
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
+	var sends atomic.Bool // run has sent something without a key
 	return &consumer{declare(name, nil), k.l, func(ctx context.Context, r reader, entries []store.LogEntry) error {
 		batch, err := k.decodeAll(ctx, r, entries)
 		if err != nil {
@@ -55,7 +57,24 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 		for _, e := range batch {
 			names = append(names, e.ID, e.Cursor)
 		}
-		return run(context.WithValue(ctx, batchKey{}, names), batch)
+		if len(batch) > 1 && !sends.Load() {
+			split, err := runBatch(context.WithValue(ctx, batchKey{}, names), func(ctx context.Context) error { return run(ctx, batch) })
+			if !split {
+				return err
+			}
+			sends.Store(true)
+			if batch, err = k.decodeAll(ctx, r, entries); err != nil { // run may have changed it
+				return err
+			}
+		}
+		for i, e := range batch {
+			ctx := context.WithValue(ctx, batchKey{}, names[2*i:2*i+2])
+			err := runEntry(ctx, name, e.ID, e.Cursor, func(ctx context.Context) error { return run(ctx, batch[i:i+1:i+1]) })
+			if err != nil {
+				return err
+			}
+		}
+		return nil
 	}}
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"reflect"
 	"slices"
 	"sync"
@@ -52,7 +53,7 @@ func (d *declaration) keepsReceipts() time.Duration {
 // stamp identifies a call in one of three ways:
 //
 //   - Once: id is the user's key, and digest stands for the message.
-//   - Derived: a turn that may run again makes the call: see cause.go. id is the same in each run.
+//   - Derived: work that may run again makes the call: see call_series.go. id is the same in each run.
 //   - Numbered: caller and seq, with the window of the caller's other calls.
 type stamp struct {
 	sort   stampSort
@@ -63,6 +64,11 @@ type stamp struct {
 	idempotent bool // a repeat whose outcome cannot be replayed runs the handler
 	reopen     bool // a stored outcome without an effect does not count: see cause.failed
 	late       bool // the call itself may run again, but the receipts of its nested calls may have expired
+	probe      bool // a call that has changed nothing is made again, but must again change nothing: see activation_probe.go
+	distinct   bool // another message at the same position is another call, and is not refused
+
+	// rank is the position of a derived call among those of its series with an equal message, or 0 if it is not known.
+	rank int
 
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
@@ -94,6 +100,8 @@ const (
 	flagIdempotent
 	flagReopen
 	flagLate
+	flagProbe
+	flagDistinct
 )
 
 func (s *stamp) encode() string {
@@ -107,18 +115,23 @@ func (s *stamp) encode() string {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
 	}
-	b = binary.AppendUvarint(b, flagIf(s.causeOnly, flagCauseOnly)|flagIf(s.idempotent, flagIdempotent)|flagIf(s.reopen, flagReopen)|flagIf(s.late, flagLate))
+	flags := flagIf(s.causeOnly, flagCauseOnly) | flagIf(s.idempotent, flagIdempotent) | flagIf(s.reopen, flagReopen) |
+		flagIf(s.late, flagLate) | flagIf(s.probe, flagProbe) | flagIf(s.distinct, flagDistinct)
+	b = binary.AppendUvarint(b, flags)
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
 	}
-	if s.lineage != (lineage{}) || s.work != "" {
+	if s.lineage != (lineage{}) || s.work != "" || s.rank > 0 {
 		for _, text := range []string{s.origin, s.instance} {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
 	}
-	if s.work != "" {
+	if s.work != "" || s.rank > 0 {
 		b = append(binary.AppendUvarint(b, uint64(len(s.work))), s.work...)
 		b = binary.AppendUvarint(b, uint64(s.workTTL.Milliseconds()))
+	}
+	if s.rank > 0 {
+		b = binary.AppendUvarint(b, uint64(s.rank))
 	}
 	return string(b)
 }
@@ -155,7 +168,7 @@ func parseStamp(text string) (s stamp, err error) {
 	if len(in.Rest) > 0 { // likewise
 		flags := in.Next()
 		s.causeOnly, s.idempotent, s.reopen = flags&flagCauseOnly != 0, flags&flagIdempotent != 0, flags&flagReopen != 0
-		s.late = flags&flagLate != 0
+		s.late, s.probe, s.distinct = flags&flagLate != 0, flags&flagProbe != 0, flags&flagDistinct != 0
 	}
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open
@@ -165,6 +178,9 @@ func parseStamp(text string) (s stamp, err error) {
 	}
 	if len(in.Rest) > 0 && s.sort != stampNumbered {
 		s.work, s.workTTL = string(in.Bytes()), parseTTL(in.Next())
+	}
+	if len(in.Rest) > 0 && s.sort == stampDerived {
+		s.rank = int(min(in.Next(), math.MaxInt32))
 	}
 	if max(len(s.origin), len(s.work)) > sha256.Size || len(s.instance) > instanceLength {
 		return s, errors.New("too long")
@@ -205,11 +221,11 @@ func (s *stamp) reusable() bool { return s.sort == stampOnce || s.stableID != ""
 
 // storedDetail returns the detail for the receipt of the call.
 func (s *stamp) storedDetail() string {
-	if s.instance == "" && s.sort != stampOnce || s.detail == "" {
+	if s.instance == "" && s.sort != stampOnce && s.rank == 0 || s.detail == "" {
 		return s.detail
 	}
 	d := parseDetail(s.detail)
-	d.instance = s.instance
+	d.instance, d.rank = s.instance, s.rank
 	if s.sort == stampOnce {
 		d.origin = s.origin
 	}
@@ -235,6 +251,7 @@ type ticket struct {
 	ended      func(calltrail.Delivery) // nil unless a trail follows the call
 	resends    bool                     // always so with a key
 	repeatable bool                     // it has a key, and a turn that fails has no effect
+	unchanged  bool                     // the callee has reported that
 }
 
 func (t *ticket) Stamp(resent bool) string {
@@ -245,6 +262,8 @@ func (t *ticket) Stamp(resent bool) string {
 func (t *ticket) Resends() bool { return t.resends || t.sort == stampOnce }
 
 func (t *ticket) Journal() turn.Journal { return t.journal }
+
+func (t *ticket) Unchanged() { t.unchanged = true }
 
 func (t *ticket) End(err error) error {
 	if t.lane != nil {
@@ -261,7 +280,7 @@ func (t *ticket) End(err error) error {
 		t.ended(deliveryOf(err))
 	}
 	if t.nested != nil {
-		t.nested.end(err, !t.causeOnly)
+		t.nested.end(callEnd{err: err, deduplicated: !t.causeOnly, unchanged: t.unchanged})
 		if classify(err) == refusedCommit && !errors.Is(err, banyan.ErrNotDelivered) { // the caller's own turn may have an effect
 			err = failure.MarkUnavailable.Wrap(err)
 		}
@@ -366,8 +385,8 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 	case err != nil:
 		return nil, err
 	case key.ID != "":
-		if c := liveCause(ctx); c != nil {
-			c.builtOnLast()
+		if err := noteOwnEffect(ctx, to.name()); err != nil {
+			return nil, err
 		}
 		return onceTicket(ctx, to, query, key, deadline)
 	case ofPlace(query):
@@ -377,12 +396,12 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 		return c.ticket(ctx, to.callee(), query, deadline)
 	}
 	readOnly, idempotent := markersOf(query)
+	if r := liveRun(ctx); r != nil && !readOnly {
+		return r.ticket(ctx, to.callee(), to.d.keepsReceipts(), query, deadline)
+	}
 	resends := to.d.saving == transactional && to.hasRows()
 	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
-		if readOnly {
-			return nil, nil
-		}
-		return watchCall(ctx, to, nil), nil
+		return nil, nil
 	}
 	from := to.caller()
 	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes], resends: resends}
@@ -394,10 +413,7 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
 	}
 	t.seq, t.window = t.lane.begin(from)
-	if readOnly || idempotent {
-		return t, nil
-	}
-	return watchCall(ctx, to, t), nil
+	return t, nil
 }
 
 // markersOf calls the methods ReadOnly and Idempotent of a message. One whose method panics is neither.

@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
-// Once returns a call option that sets an idempotency key, which makes the call safe to repeat:
+// Once returns an option that names a call, a post or a job with an idempotency key, which makes it safe to repeat:
 //
 //	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"}, place.Once(requestID))
 //
@@ -34,7 +34,30 @@ import (
 // call is made by a job, workflow step, post or reminder, the reply remains available to its retries for at least
 // seven days after its last use. A retry after that fails with [banyan.ErrReplyLost], and does not run the
 // handler.
-func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
+//
+// What a job, step, log entry, turn or request with an Idempotency-Key sends takes effect once without a key. Use one
+// there for a message that a retry may send for the first time, in place of another.
+//
+// [Post] does not wait for the receiver, so a post that reuses a key with a different message becomes a [DeadLetter].
+// In a turn, a job cannot have a key: use [Named].
+func Once(id string) OnceOption {
+	key := turn.Key{ID: id}
+	return onceOption{hooks.Once(key), postOptions{key: key}}
+}
+
+// OnceOption is the result of [Once].
+type OnceOption interface {
+	banyan.CallOption
+	PostOption
+}
+
+type onceOption struct {
+	banyan.CallOption
+	postOptions
+}
+
+// IdempotencyKey implements turn.Keyed.
+func (o onceOption) IdempotencyKey() turn.Key { return o.key }
 
 type sentKey struct{}
 

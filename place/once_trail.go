@@ -18,7 +18,7 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// The keyed and nested calls of a job, step, post or reminder take effect once for as long as that work can run again:
+// The calls of a job, step, post or reminder take effect once for as long as that work can run again:
 // see package calltrail. A job or a step stores its trail in its row. A turn stores it as a receipt of its process.
 
 // ReceiptLifetime returns how long the receipts for the calls of an attempt live.
@@ -38,12 +38,12 @@ func (t *ticket) bindKey(ctx context.Context, to target) (err error) {
 		t.work, t.workTTL = c.work, max(time.Until(c.until), c.workTTL)
 		ownID = turnIDOf(c.a.name, c.id())
 		trail, err = c.loadTrail()
-	} else if j := runningJobOf(ctx); j != nil {
-		t.work, t.workTTL = digestOf(j.id), j.trail.Lifetime()
-		ownID, trail = j.id, j.trail
 	} else if entry := entryIn(ctx, t.id); entry != "" { // an entry has no row for a trail
 		t.work, t.workTTL = digestOf(entry), internals{}.ReceiptLifetime(ctx, retry.Policy{}, 1)
 		ownID = entry
+	} else if r := runOf(ctx); r != nil && r.log != nil {
+		t.work, t.workTTL = digestOf(r.id), r.trail.Lifetime()
+		ownID, trail = r.id, r.trail
 	}
 	if err != nil || t.work == "" {
 		return err

@@ -23,7 +23,7 @@ const (
 )
 
 // addIncoming writes a post, or a job of the desk to, in a transaction of the user.
-func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item store.Item, opt PostOption) error {
+func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item store.Item, opt postOptions) error {
 	shard := to.space.Address(to.part)
 	switch {
 	case o.p.store.SQL() == nil:
@@ -46,7 +46,7 @@ func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item
 }
 
 // addIncomingJob is addIncoming for a job.
-func addIncomingJob(ctx context.Context, tx usersql.Tx, desk stamped, item store.Item, opt PostOption) error {
+func addIncomingJob(ctx context.Context, tx usersql.Tx, desk stamped, item store.Item, opt postOptions) error {
 	to, err := desk.locate(ctx)
 	if err != nil {
 		return err

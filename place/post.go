@@ -15,6 +15,8 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -81,6 +83,9 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 		return err
 	}
 	receiver, item, err := newPost(ctx, to, m)
+	if o := combine(opts); err == nil && o.key.ID != "" {
+		return postWithKey(ctx, receiver, item, reflect.ValueOf(m), o)
+	}
 	if tx := usersql.TxOf(ctx); tx != nil {
 		if err == nil {
 			_, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
@@ -109,7 +114,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	}
 	if err == nil {
 		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
-			return true, addItemOnce(ctx, item, "", func() error { return receiver.p.postAlone(ctx, receiver, item) })
+			return true, addItemOnce(ctx, item, "", func() error { return receiver.p.postAlone(ctx, receiver, item, reflect.ValueOf(m)) })
 		})
 		if err != nil {
 			failed()
@@ -138,8 +143,9 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 	if err == nil {
 		_, err = identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m))
 	}
+	row := txRow{to: receiver, item: item, content: reflect.ValueOf(m), query: reflect.ValueOf(m), key: combine(opts).key}
 	if err == nil {
-		err = receiver.p.postIn(tx, receiver, item)
+		err = row.writeNow(ctx, tx)
 	}
 	if err != nil {
 		return fmt.Errorf("place: post %T: %w", m, err)
@@ -148,8 +154,13 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 }
 
 // PostOption configures a single post or job. Pass it to [Post], [PostTx], [Job.Add], [Job.Enqueue] or
-// [Job.EnqueueOnce].
-type PostOption struct {
+// [Job.EnqueueOnce]. The options are [After], [Named], [Urgent] and [Once].
+type PostOption interface{ asPostOptions() postOptions }
+
+func (o postOptions) asPostOptions() postOptions { return o }
+
+type postOptions struct {
+	key           turn.Key
 	delay         time.Duration
 	name          string
 	named, urgent bool
@@ -160,23 +171,32 @@ type PostOption struct {
 
 // After applies to a post or a job. It delays the post or job until d after it is added. A delayed post is ordered
 // among its sender's other posts by the time at which it is due.
-func After(d time.Duration) PostOption { return PostOption{delay: d} }
+func After(d time.Duration) PostOption { return postOptions{delay: d} }
 
 // Named applies to a job, or to a post that is sent in a turn. It sets a name of 1 to 200 bytes, which can later
 // be passed to [Cancel] or [Job.Cancel]. An earlier job or post that the same process added with this name is
 // canceled.
-func Named(name string) PostOption { return PostOption{name: name, named: true} }
+func Named(name string) PostOption { return named(name) }
+
+func named(name string) postOptions { return postOptions{name: name, named: true} }
 
 // Urgent applies to a job. It lets the job start before all waiting jobs of the same type that are not urgent.
 // [Post] returns an error if it is given this option.
-func Urgent() PostOption { return PostOption{urgent: true} }
+func Urgent() PostOption { return postOptions{urgent: true} }
 
 // UrgentPost lets a post overtake those of its sender that do not have this option.
-func (internals) UrgentPost() PostOption { return PostOption{overtakes: true} }
+func (internals) UrgentPost() PostOption { return postOptions{overtakes: true} }
 
 // combine merges options. Of two of the same sort, the later applies.
-func combine(opts []PostOption) (all PostOption) {
-	for _, o := range opts {
+func combine(opts []PostOption) (all postOptions) {
+	for _, option := range opts {
+		if option == nil {
+			continue
+		}
+		o := option.asPostOptions()
+		if o.key.ID != "" {
+			all.key = o.key
+		}
 		if o.delay > 0 {
 			all.delay = o.delay
 		}
@@ -191,7 +211,7 @@ func combine(opts []PostOption) (all PostOption) {
 	return all
 }
 
-func (o PostOption) check() error {
+func (o postOptions) check() error {
 	if o.named && (o.name == "" || len(o.name) > maxKey) {
 		return fmt.Errorf("invalid name %.50q for place.Named: use 1 to %d bytes", o.name, maxKey)
 	}
@@ -199,7 +219,7 @@ func (o PostOption) check() error {
 }
 
 // applyTo changes an item, whose From is set if it has a sender.
-func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
+func (o postOptions) applyTo(item *store.Item, clock *wallclock.Clock) error {
 	item.Named, item.Urgent = o.name, o.urgent || o.overtakes
 	item.Label = o.label
 	if o.delay > 0 {
@@ -286,7 +306,7 @@ func castName(t reflect.Type) (name string, fields int) {
 }
 
 // enqueueItem adds a post or job to the open turn. If there is an error, the turn will fail.
-func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err error) error {
+func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err error) error {
 	a := w.a
 	if err == nil {
 		_, err = writingTurn(a.self)
@@ -327,9 +347,35 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err e
 
 const maxTurnItems = 3 << 20
 
-// postAlone is postIn with a transaction of its own, whose outcome it finds out.
-func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) error {
-	err := friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error { return p.postIn(tx, to, item) })
+// postAlone stores a post that is not part of a turn or a transaction.
+func (p *Placer) postAlone(ctx context.Context, to target, item store.Item, message reflect.Value) error {
+	if liveRun(ctx) == nil { // a turn has journaled it
+		return p.commitPost(ctx, to, item, nil)
+	}
+	sent, err := txRow{to: to, item: item, content: message}.sentRows(ctx, nil)
+	if err != nil {
+		return err
+	}
+	err = p.commitPost(ctx, to, item, sent)
+	switch {
+	case err == nil:
+		sent.end(nil)
+	case classify(err).Maybe:
+		sent.end(deliveryErrors[txwork.Unknown])
+	default:
+		sent.end(deliveryErrors[txwork.RolledBack])
+	}
+	return err
+}
+
+// commitPost is postIn with a transaction of its own, whose outcome it finds out. sent may be nil.
+func (p *Placer) commitPost(ctx context.Context, to target, item store.Item, sent *sentRows) error {
+	err := friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error {
+		if repeated, err := sent.write(tx, p.store); repeated || err != nil {
+			return err
+		}
+		return p.postIn(tx, to, item)
+	})
 	if unknown, ok := errors.AsType[*db.UnknownError](err); ok {
 		// The caller's context may have expired, and that may be why the outcome is unknown.
 		ctx, cancel := context.WithTimeout(p.life, store.Timeout)
@@ -380,7 +426,7 @@ func Cancel(self *banyan.Self, name string) error {
 			return err
 		}
 	}
-	if a.asTarget().hasRows() && Named(name).check() == nil {
+	if a.asTarget().hasRows() && named(name).check() == nil {
 		a.work().rename(name, store.Item{})
 	}
 	return nil

@@ -10,11 +10,12 @@ import (
 
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/itemcodec"
+	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Two transactions that both commit may write the same post, for a repeated request with an idempotency key. Such a
-// post has the stamp of a call, and its receiver keeps the receipt of that call.
+// A post with an idempotency key may be stored several times. It has the stamp of a call with that key, and its
+// receiver keeps the receipt of that call.
 //
 // The stamp wraps the message. A node of an earlier release then waits for another build, and does not ignore it.
 
@@ -57,6 +58,46 @@ func (r txRow) keyTicket(ctx context.Context) (*ticket, error) {
 		return nil, t.refuseLate()
 	}
 	return t, err
+}
+
+// wrapKey gives the post the stamp of its key, for a caller that cannot report whether the post is stored.
+func (r *txRow) wrapKey(ctx context.Context) error {
+	if err := noteOwnEffect(ctx, r.to.name()); err != nil {
+		return err
+	}
+	keyed, err := r.keyTicket(ctx)
+	if err != nil {
+		return err
+	}
+	_ = keyed.End(nil) // it returns its argument
+	return wrapOnce(&r.item, keyed.encode())
+}
+
+// postWithKey is post for a message with an idempotency key, outside a db transaction. Each run stores it, and its
+// receiver handles the first.
+func postWithKey(ctx context.Context, to target, item store.Item, message reflect.Value, o postOptions) error {
+	row := txRow{to: to, item: item, query: message, key: o.key}
+	err := row.wrapKey(ctx)
+	tx := usersql.TxOf(ctx)
+	if a, _ := hooks.Sender(ctx).(*activation); tx == nil && a != nil && a.d.saving != unsaved {
+		return a.work().enqueueItem("post", row.item, o, err)
+	}
+	row.item.ID, row.item.Instance = deriveID(to.name(), item.Name, o.key.ID), newInstance()
+	switch {
+	case err != nil:
+	case tx != nil:
+		err = to.p.office.addIncoming(ctx, tx, to, row.item, o)
+	case inSavedTurn(ctx):
+		err = errTurnKilled
+	default:
+		if err = o.applyTo(&row.item, to.p.clock); err == nil {
+			err = to.p.commitPost(ctx, to, row.item, nil)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("place: post %v: %w", message.Type(), err)
+	}
+	return nil
 }
 
 // refuseLate ends a ticket whose receipt may have expired, and returns the error for that.

@@ -4,26 +4,36 @@ package place
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// A turn that runs again repeats the transactions that are not part of it. Their work commits with a store.Sent, and a
-// repeat that finds that row stores nothing. So there is never a second copy, however long the first takes to arrive.
+// Work that runs again repeats its transactions, and the posts that are not part of a turn. Each post or job commits with
+// a store.Sent, and a repeat that finds that row stores nothing. So there is never a second copy, however long the first
+// takes to arrive.
 //
-// Work has two rows. The id of the first depends on the message, because goroutines post in any order. The id of the
-// second depends on the work's position in the turn, because the message may have other fields in another build.
+// Each has two rows. The id of the first depends on the message, because goroutines post in any order. The id of the
+// second depends on its position in its series. That recognizes a message with the fields of another build, and refuses
+// a post in place of an earlier one.
 //
-// The rows expire. Each is an entry in the turn's trail, which refuses a repeat from then on.
+// The rows expire. Each is an entry in the work's trail, which refuses a repeat from then on.
 
 // sentRows is what makes the work of one transaction take effect once. A nil one stores the work each time.
 type sentRows struct {
 	byContent  store.Sent
 	byPosition *store.Sent // nil for work with a name
+	exclusive  bool        // it is a post, and not a job, which is another one if its argument differs
 	tickets    []*ticket
+	releases   []func() // free its positions; nil in a transaction, which does that itself
+
+	run        *workRun // nil for a turn
+	to, series string
 }
 
 // rerunnable returns the cause of ctx if a rerun of its turn must not repeat work.
@@ -34,33 +44,68 @@ func rerunnable(ctx context.Context) *cause {
 	return nil
 }
 
-// sentRows returns nil unless a rerun of a turn can repeat r.
-func (r txRow) sentRows(ctx context.Context, tx *db.Tx) (*sentRows, error) {
+// sentScope is what the rows of one run have in common.
+type sentScope struct {
+	id        string
+	positions *positions
+	trail     *calltrail.Attempt // may be nil
+	ttl       time.Duration
+	bucket    int
+	request   string
+	run       *workRun // nil for a turn
+}
+
+// sentScopeOf returns nil unless the work of ctx may run again.
+func sentScopeOf(ctx context.Context, to target) (*sentScope, error) {
+	if r := liveRun(ctx); r != nil {
+		if err := r.ready(); err != nil {
+			return nil, err
+		}
+		return &sentScope{id: r.sends, positions: &r.sent, trail: r.trail, ttl: r.lifetime(to.d.keepsReceipts()),
+			bucket: store.BucketOf(to.name()), request: r.request, run: r}, nil
+	}
 	c := rerunnable(ctx)
 	if c == nil {
 		return nil, nil
 	}
+	if c.isProbe() {
+		return nil, c.failProbe()
+	}
+	c.changed.Store(true)
 	ttl := max(time.Until(c.until), c.workTTL)
-	expires := c.a.clock().Now().Add(ttl)
-	c.keepKeyUntil(expires.Add(clockSkew))
+	c.keepKeyUntil(c.a.clock().Now().Add(ttl + clockSkew))
+	trail, err := c.loadTrail()
+	return &sentScope{id: c.rerunID(), positions: &c.sent, trail: trail, ttl: ttl, bucket: store.BucketOf(c.a.name)}, err
+}
+
+// sentRows returns nil unless a rerun can repeat r. tx is nil for a post with a transaction of its own.
+func (r txRow) sentRows(ctx context.Context, tx *db.Tx) (*sentRows, error) {
+	scope, err := sentScopeOf(ctx, r.to)
+	if scope == nil || err != nil {
+		return nil, err
+	}
 	var f fingerprint
 	if r.content.IsValid() {
-		f = nestedFingerprint(r.content)
+		f = nestedFingerprint(r.content).within(scope.request)
 	}
-	series := digestOf(c.rerunID(), "sent", r.item.To, r.item.Key, r.item.Name, r.name, r.key.ID)
-	s := &sentRows{}
-	s.byContent = store.Sent{
-		Bucket:  store.BucketOf(c.a.name),
-		ID:      c.sent.nextIn(tx, digestOf(series, f.digest)),
-		Expires: storedTime(expires),
+	s := &sentRows{run: scope.run, to: r.to.name(), exclusive: r.item.To != "" || scope.request != ""}
+	s.series = digestOf(scope.id, "sent", r.item.To, r.item.Key, r.item.Name, r.name, r.key.ID)
+	next := func(sort string) string {
+		if tx != nil {
+			return scope.positions.nextIn(tx, sort)
+		}
+		id, release := scope.positions.take(sort)
+		s.releases = append(s.releases, release)
+		return id
 	}
-	err := s.follow(ctx, c, r.to, s.byContent.ID, ttl)
+	s.byContent = store.Sent{Bucket: scope.bucket, ID: next(digestOf(s.series, f.digest)), Expires: storedTime(r.to.p.clock.Now().Add(scope.ttl))}
+	err = s.follow(ctx, scope, s.byContent.ID)
 	if err == nil && r.content.IsValid() {
 		s.byPosition = new(s.byContent)
-		s.byPosition.ID = c.sent.nextIn(tx, series)
+		s.byPosition.ID = next(s.series)
 		s.byPosition.Digest = f.digest
 		s.byPosition.Detail = f.detail
-		err = s.follow(ctx, c, r.to, s.byPosition.ID, ttl)
+		err = s.follow(ctx, scope, s.byPosition.ID)
 	}
 	if err != nil {
 		s.end(banyan.ErrNotDelivered)
@@ -76,7 +121,7 @@ func (c *cause) rerunID() string {
 
 // keepKeyUntil extends the idempotency key of the turn, if it has one. A new use of the key would have the same ids.
 func (c *cause) keepKeyUntil(t time.Time) {
-	if c.call == nil || c.call.sort != stampOnce {
+	if c.call == nil || !c.call.reusable() {
 		return
 	}
 	c.a.mu.Lock()
@@ -84,14 +129,10 @@ func (c *cause) keepKeyUntil(t time.Time) {
 	c.call.keepUntil(t)
 }
 
-// follow adds a row to the trail of c. It fails if an earlier run has written that row, and it may have expired.
-func (s *sentRows) follow(ctx context.Context, c *cause, to target, id string, ttl time.Duration) error {
-	trail, err := c.loadTrail()
-	if err != nil {
-		return err
-	}
-	t := &ticket{stamp: stamp{sort: stampDerived, id: id, ttl: ttl}}
-	if err := t.follow(ctx, trail, to.name()); err != nil {
+// follow adds a row to the trail. It fails if an earlier run has written that row, and it may have expired.
+func (s *sentRows) follow(ctx context.Context, scope *sentScope, id string) error {
+	t := &ticket{stamp: stamp{sort: stampDerived, id: id, ttl: scope.ttl}}
+	if err := t.follow(ctx, scope.trail, s.to); err != nil {
 		return err
 	}
 	if t.late {
@@ -115,8 +156,15 @@ func (s *sentRows) write(tx *db.Tx, d *store.DB) (repeated bool, err error) {
 		return false, err
 	}
 	own := fingerprint{s.byPosition.Digest, s.byPosition.Detail}
-	ofOtherBuild := found && first.Digest != own.digest && own.matches(fingerprint{first.Digest, first.Detail})
-	return repeated || ofOtherBuild, nil
+	switch {
+	case repeated, !found, first.Digest == own.digest:
+		return repeated, nil
+	case own.matches(fingerprint{first.Digest, first.Detail}): // it is from another build
+		return true, nil
+	case s.exclusive:
+		return false, fmt.Errorf("place: post to %s: %w", s.to, errDiverged)
+	}
+	return false, nil
 }
 
 // end takes the error with which a call would have the outcome of the transaction.
@@ -126,5 +174,22 @@ func (s *sentRows) end(err error) {
 	}
 	for _, t := range s.tickets {
 		_ = t.End(err) // it returns its argument
+	}
+	if err != nil {
+		for _, release := range s.releases { // the work may try again
+			release()
+		}
+	}
+	if s.run == nil {
+		return
+	}
+	for _, t := range s.tickets {
+		s.run.trail.OfRound(digestOf(s.to, t.receiptID()))
+	}
+	if !errors.Is(err, banyan.ErrNotDelivered) {
+		s.run.builtOn(s.to)
+	}
+	if err == nil && s.byPosition != nil {
+		s.run.log.Sent(s.series, s.byPosition.Digest)
 	}
 }

@@ -11,7 +11,9 @@ import (
 
 // LabeledPost lets the receiver find a post with InTransit. The post is retried without limit, because the receiver
 // would not find its dead letter.
-func (internals) LabeledPost(label string) PostOption { return PostOption{label: store.LabelOf(label)} }
+func (internals) LabeledPost(label string) PostOption {
+	return postOptions{label: store.LabelOf(label)}
+}
 
 // InTransit finds the labeled posts to the calling entity that have been committed, and may not have arrived. It reads
 // from every Raft group.

@@ -195,6 +195,7 @@ func (p txPost) join(ctx context.Context, err error) (bool, error) {
 			return txwork.Work{}, err
 		}
 		row := txRow{to: receiver, item: item, content: content, awaited: replaced != nil}
+		row.query, row.key = p.message, o.key
 		if replaced != nil {
 			row.query, row.key = replaced.query, hooks.KeyOf(replaced.opts)
 		}
@@ -219,7 +220,7 @@ func (p txPost) join(ctx context.Context, err error) (bool, error) {
 }
 
 // suitsPost reports whether applyTo accepts o for a post.
-func (o PostOption) suitsPost(hasSender bool) bool {
+func (o postOptions) suitsPost(hasSender bool) bool {
 	return !o.urgent && (hasSender || !o.named) && o.check() == nil
 }
 
@@ -282,6 +283,28 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 		return nil
 	}
 	return txwork.Work{Size: r.item.Size(), Write: write, Finish: finish}, nil
+}
+
+// writeNow is joinTo for a caller that has the transaction, and so gets the error of the write.
+func (r txRow) writeNow(ctx context.Context, tx *db.Tx) error {
+	if r.key.ID != "" {
+		if err := r.wrapKey(ctx); err != nil {
+			return err
+		}
+		return r.to.p.postIn(tx, r.to, r.item)
+	}
+	sent, err := r.sentRows(ctx, tx)
+	if err != nil {
+		return err
+	}
+	if sent != nil {
+		dbHooks.OnRollback(tx, func() { sent.end(deliveryErrors[txwork.Unknown]) })
+		tx.OnCommit(func() { sent.end(nil) })
+	}
+	if repeated, err := sent.write(tx, r.to.p.store); repeated || err != nil {
+		return err
+	}
+	return r.to.p.postIn(tx, r.to, r.item)
 }
 
 // deliveryErrors has the errors with which a call would have the same outcome.

@@ -106,8 +106,9 @@ func (internals) RestoreAccepted(self *banyan.Self) (bool, error) {
 	return accepted, nil
 }
 
-// InStoredWork reports whether a job, step, post or reminder has caused the code of ctx, so that a restore repeats it.
+// InStoredWork reports whether a job, step, log entry, post or reminder has caused the code of ctx, so that a restore repeats it.
 func (internals) InStoredWork(ctx context.Context) bool {
 	c, _ := turn.CauseOf(ctx).(*cause)
-	return c != nil && c.work != "" || runningJobOf(ctx) != nil
+	r := runOf(ctx)
+	return c != nil && c.work != "" || r != nil && r.id != "" || runningJobOf(ctx) != nil
 }

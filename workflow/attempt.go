@@ -219,7 +219,7 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	}
 
 	slot.Begin()
-	log := addlog.Resume(e.Added, p.retries(e), p.attempts > 0, e.Failures)
+	log := addlog.Resume(e.Added)
 	value, s := r.invoke(e, p, f, slot, trail, log)
 	e.closeTrail(trail)
 	switch {
@@ -389,7 +389,7 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 	x := r.x
 	info := attemptInfo{x.id(e), e.Failures + 1}
 	ctx := context.WithValue(x.ctx, attemptKey{}, info)
-	ctx = placeHooks.StepContext(ctx, info.id, info.number, trail, log)
+	ctx, end := placeHooks.StepContext(ctx, x.def.name+"/"+e.Name, info.id, info.number, trail, log)
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	ctx, release := e.withDeadline(ctx)
@@ -429,6 +429,7 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 			x.logPanic(panicked.Value, panicked.Stack)
 		}
 	}
+	end(s.err)
 	s.timedOut = ctx.Err() != nil
 	s.canceled = canceled
 	return value, s

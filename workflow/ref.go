@@ -70,7 +70,7 @@ func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, ca
 	return callRun(ctx, to, m, call)
 }
 
-// callRun calls a run, unless the job or step of ctx has done so in an attempt that then waited.
+// callRun calls a run, unless the job or step of ctx has done so in an attempt on 116a1a9d.
 func callRun[M command](ctx context.Context, to Ref, m M, opts []banyan.CallOption) (reply bool, err error) {
 	call := func() (err error) {
 		reply, err = banyan.Call(ctx, runs.Of(to.String()), m, opts...)

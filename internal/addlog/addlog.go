@@ -3,9 +3,8 @@
 package addlog
 
 import (
+	"bytes"
 	"crypto/sha256"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -13,14 +12,13 @@ import (
 	"github.com/banyan-go/banyan/internal/retry"
 )
 
-// ErrDiverged is the refusal of an addition that would exceed the attempts of its job or step.
-var ErrDiverged = errors.New("an earlier attempt has added other work of this type and then waited, and no attempt is " +
-	"left: add the same work in each attempt, without the current time or a random id")
-
-// MaxEntries bounds a log.
+// MaxEntries bounds each section of a log.
 const MaxEntries = 4000
 
 // A log is stored as its version, and then its entries. An entry is the hash of the work's sort, and then of its id.
+// 116a1a9d appends its entries, and takes all others for its own. Three marks set those apart:
+//
+//	version, foreign..., markAdded, added..., markSent, sent..., markEnd, foreign...
 const (
 	version   = 1
 	sortSize  = 4
@@ -32,6 +30,8 @@ type (
 	sortHash [sortSize]byte
 )
 
+var markAdded, markSent, markEnd = entry{entrySize - 1: 1}, entry{entrySize - 1: 2}, entry{entrySize - 1: 3}
+
 func entryOf(sort, id string) (e entry) {
 	ofSort := sha256.Sum256([]byte(sort))
 	ofID := sha256.Sum256([]byte(id))
@@ -42,106 +42,162 @@ func entryOf(sort, id string) (e entry) {
 
 func (e entry) sort() sortHash { return sortHash(e[:sortSize]) }
 
-// Attempt follows what one attempt adds. It is safe for concurrent use.
-type Attempt struct {
-	stored []byte // the entries of earlier attempts
-	// limited says that the program has set MaxAttempts, and last that one more failure gives the work up.
-	limited, last bool
-
-	mu sync.Mutex // a leaf
-	// These count the stored entries that this attempt has not repeated. They are nil until it uses the log.
-	pending       map[entry]int
-	pendingBySort map[sortHash]int
-	added         []entry
-	// These are effects that the log does not have.
-	overflowed, transacted, called bool
-	refused                        bool // with ErrDiverged
+// log is a decoded log.
+type log struct {
+	foreign []entry // what 116a1a9d has added
+	added   []entry // what this build has, in the same form
+	sent    []entry // all effects of this build, by what its receipts compare
 }
 
-// Resume begins the attempt that follows a number of failures. stored is empty for the first. limited says that the
-// program has set the Attempts of the policy.
-func Resume(stored []byte, p retry.Policy, limited bool, failures int) *Attempt {
-	a := &Attempt{limited: limited, last: p.Attempts > 0 && failures+1 >= p.Attempts}
-	if len(stored)%entrySize == 1 && stored[0] == version { // else the work is repeated, as it is without a log
-		a.stored = stored[1:]
+func decode(stored []byte) (l log) {
+	if len(stored)%entrySize != 1 || stored[0] != version {
+		return l
+	}
+	section := &l.foreign
+	for b := range slices.Chunk(stored[1:], entrySize) {
+		switch e := entry(b); e {
+		case markAdded:
+			section = &l.added
+		case markSent:
+			section = &l.sent
+		case markEnd:
+			section = &l.foreign
+		default:
+			*section = append(*section, e)
+		}
+	}
+	return l
+}
+
+func (l log) encode() []byte {
+	entries := l.foreign
+	if len(l.added)+len(l.sent) > 0 {
+		entries = slices.Concat(entries, []entry{markAdded}, l.added, []entry{markSent}, l.sent, []entry{markEnd})
+	}
+	stored := []byte{version}
+	for _, e := range entries {
+		stored = append(stored, e[:]...)
+	}
+	return stored
+}
+
+// counts is a multiset of entries.
+type counts map[entry]int
+
+func countsOf(entries []entry) counts {
+	c := counts{}
+	for _, e := range entries {
+		c[e]++
+	}
+	return c
+}
+
+// take removes one e, and reports whether there was any.
+func (c counts) take(e entry) bool {
+	n := c[e]
+	if n > 1 {
+		c[e]--
+	} else {
+		delete(c, e)
+	}
+	return n > 0
+}
+
+// Attempt follows what one attempt sends. It is safe for concurrent use.
+type Attempt struct {
+	stored []byte
+
+	mu sync.Mutex // a leaf
+	// log has the foreign and sent entries of all attempts, and the added ones of this.
+	log          log
+	earlierAdded []entry
+	// These have the stored entries that this attempt has not repeated.
+	foreign, unsent counts
+	repeated        map[entry]bool // the sent entries that it has
+
+	sentNew        bool
+	repeatAfterNew bool
+	unprotected    bool
+}
+
+// Resume begins an attempt. stored is empty for the first.
+func Resume(stored []byte) *Attempt {
+	a := &Attempt{stored: stored, log: decode(stored)}
+	a.earlierAdded, a.log.added = a.log.added, nil
+	if len(stored) > 1 {
+		a.foreign, a.unsent, a.repeated = countsOf(a.log.foreign), countsOf(a.log.sent), map[entry]bool{}
 	}
 	return a
 }
 
-// Add calls add, unless an earlier attempt has added the work with that id. sort is the work's type and receiver.
+// Add calls add, unless 116a1a9d has added the work with that id. sort is the work's type and receiver.
 func (a *Attempt) Add(sort, id string, add func() error) error {
 	e := entryOf(sort, id)
-	if skip, err := a.admit(e); skip || err != nil {
-		return err
+	a.mu.Lock()
+	skip := a.foreign.take(e)
+	a.mu.Unlock()
+	if skip {
+		return nil
 	}
 	if err := add(); err != nil {
 		return err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(a.stored)/entrySize+len(a.added) < MaxEntries {
-		a.added = append(a.added, e)
-	} else {
-		a.overflowed = true
+	if len(a.log.added) < MaxEntries {
+		a.log.added = append(a.log.added, e)
 	}
 	return nil
 }
 
-func (a *Attempt) admit(e entry) (skip bool, _ error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.load()
-	switch {
-	case a.pending[e] > 0:
-		a.pending[e]--
-		a.pendingBySort[e.sort()]--
-		return true, nil
-	case a.last && a.pendingBySort[e.sort()] > 0:
-		a.refused = true
-		return false, ErrDiverged
-	}
-	return false, nil
-}
-
-// load is called with mu held.
-func (a *Attempt) load() {
-	if a.pending != nil {
-		return
-	}
-	a.pending = map[entry]int{}
-	a.pendingBySort = map[sortHash]int{}
-	for stored := range slices.Chunk(a.stored, entrySize) {
-		a.pending[entry(stored)]++
-		a.pendingBySort[entry(stored).sort()]++
-	}
-}
-
-// Forget lets the work of a sort be added again, because something that the log does not have has canceled it.
+// Forget lets the work of a sort be added again, because something that 116a1a9d has not recorded has canceled it.
 func (a *Attempt) Forget(sort string) {
 	hash := entryOf(sort, "").sort()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.load()
-	maps.DeleteFunc(a.pending, func(e entry, _ int) bool { return e.sort() == hash })
-	delete(a.pendingBySort, hash)
+	maps.DeleteFunc(a.foreign, func(e entry, _ int) bool { return e.sort() == hash })
 }
 
-// Transacted notes that a transaction has added work. That cannot be skipped, because the other writes would not be.
-func (a *Attempt) Transacted() {
+// Sent records a message of a series that has taken effect, now or in an earlier attempt. a may be nil.
+func (a *Attempt) Sent(series, digest string) {
+	if a == nil {
+		return
+	}
+	e := entryOf(series, digest)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.transacted = true
+	switch {
+	case a.unsent.take(e):
+		a.repeated[e] = true
+		a.repeatAfterNew = a.repeatAfterNew || a.sentNew
+	case len(a.log.sent) < MaxEntries:
+		a.sentNew = true
+		a.log.sent = append(a.log.sent, e)
+	}
 }
 
-// WatchesCalls reports whether Called can matter. Most calls without a key only read, so they end a wait only if the
-// program has asked for a limit.
-func (a *Attempt) WatchesCalls() bool { return a.limited }
-
-// Called notes a call without a key that may have changed its callee.
-func (a *Attempt) Called() {
+// Resumed is called when the attempt has succeeded. It reports whether the attempt has left out messages of an earlier
+// one in a way that makes its repeats doubtful. Work that skips what it finds done, and then repeats its last message,
+// does not. a may be nil.
+func (a *Attempt) Resumed() bool {
+	if a == nil {
+		return false
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.called = true
+	for e := range a.unsent {
+		if a.repeatAfterNew || a.repeated[e] {
+			return true
+		}
+	}
+	return false
+}
+
+// Unprotected records an effect that the next attempt will repeat.
+func (a *Attempt) Unprotected() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.unprotected = true
 }
 
 // End is called when the attempt has ended with a setback. It returns the log to store, or nil if the stored one is
@@ -149,48 +205,46 @@ func (a *Attempt) Called() {
 func (a *Attempt) End(s retry.Setback) ([]byte, retry.Setback) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	reason := a.repeatedEffect(s)
-	var log []byte
-	switch {
-	case a.refused, s.Polls() && a.pending != nil: // an operator's retry, or the next round, adds its own work
-		log = []byte{version}
-	case s.Waits() && len(a.added) > 0:
-		log = append([]byte{version}, a.stored...)
-		for _, e := range a.added {
-			log = append(log, e[:]...)
-		}
+	next := a.log
+	if len(next.added) < len(a.earlierAdded) { // an earlier attempt got further
+		next.added = a.earlierAdded
 	}
-	if s.Waits() && reason != "" {
+	if s.Polls() { // the next round is new work
+		next = log{}
+	}
+	stored := next.encode()
+	if bytes.Equal(stored, a.stored) || len(stored) == 1 && len(a.stored) == 0 {
+		stored = nil
+	}
+	if reason := a.multiplies(s); s.Waits() && reason != "" {
 		text := s.Text + " (this counts as a failure, because the attempt " + reason + ")"
 		s = retry.Setback{Text: text, Pause: s.After}
 	}
-	return log, s
+	return stored, s
 }
 
-// hasPending reports whether this attempt has left out work of an earlier one. With mu held.
-func (a *Attempt) hasPending() bool {
-	for _, count := range a.pendingBySort {
-		if count > 0 {
-			return true
+// multiplies describes an effect that each further attempt would have again, or returns "". Work that waits has no
+// limit of attempts. With mu held.
+func (a *Attempt) multiplies(s retry.Setback) string {
+	if a.unprotected {
+		return "has added work in a pgx.Tx"
+	}
+	if s.Full || !a.sentNew || len(a.unsent) == 0 { // a full queue limits the effects itself
+		return ""
+	}
+	leftOut := countsOf(a.earlierAdded)
+	var others []entry
+	for _, e := range a.log.added {
+		if !leftOut.take(e) {
+			others = append(others, e)
 		}
 	}
-	return false
-}
-
-// repeatedEffect describes an effect that waiting would multiply, or returns "". With mu held.
-func (a *Attempt) repeatedEffect(s retry.Setback) string {
-	replaces := func(e entry) bool { return a.pendingBySort[e.sort()] > 0 }
-	switch {
-	case s.Full && !a.limited: // work that fills a queue adds something else in each attempt if it keeps a cursor
-		return ""
-	case a.refused, slices.ContainsFunc(a.added, replaces), a.limited && len(a.added) > 0 && a.hasPending():
-		return "has added work that differs from that of an earlier one; to resume from a cursor, return place.Continue"
-	case a.overflowed:
-		return fmt.Sprintf("has added more than %d posts, jobs and signals", MaxEntries)
-	case a.transacted:
-		return "has added work in a transaction"
-	case a.called && !s.NotNow:
-		return "has made a call that is not read-only, and has no place.Once key"
+	sorts := map[sortHash]bool{}
+	for e := range leftOut {
+		sorts[e.sort()] = true
+	}
+	if slices.ContainsFunc(others, func(e entry) bool { return sorts[e.sort()] }) {
+		return "has added other jobs or runs than an earlier one: take ids from place.NewID, or return place.Continue after progress"
 	}
 	return ""
 }

@@ -3,9 +3,11 @@
 package addlog
 
 import (
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,132 +15,170 @@ import (
 	"github.com/banyan-go/banyan/internal/retry"
 )
 
-var setbacks = map[string]retry.Setback{
-	"waits":  {After: time.Second, Blocked: true},
-	"full":   {After: time.Second, Blocked: true, Full: true},
-	"notnow": {After: time.Second, Blocked: true, Asked: true, NotNow: true},
-	"passed": {After: time.Second},
-	"polls":  {After: time.Second, Asked: true},
-	"fails":  {},
-}
+var (
+	failure = retry.Setback{Text: "no"}
+	wait    = retry.Setback{Text: "offline", After: time.Second, Blocked: true}
+	poll    = retry.Setback{After: time.Second, Asked: true}
+)
 
-// run makes attempts. Each is a list of ids, "call", "tx" or "forget", and then its setback. The first letter of an id
-// is its sort. The result has what each attempt has added, "!" for a refusal, and "F" for a failure.
-func run(maxAttempts int, attempts ...string) string {
-	policy := retry.Policy{Attempts: maxAttempts}.OrDefault()
-	var stored []byte
-	var results []string
-	failures := 0
-	for _, script := range attempts {
-		a := Resume(stored, policy, maxAttempts > 0, failures)
-		words := strings.Fields(script)
-		var result []string
-		for _, word := range words[:len(words)-1] {
-			switch {
-			case word == "tx":
-				a.Transacted()
-			case word == "forget":
-				a.Forget("a")
-			case word == "call" && a.WatchesCalls():
-				a.Called()
-			case word != "call":
-				err := a.Add(word[:1], word, func() error {
-					result = append(result, word)
-					return nil
-				})
-				if err != nil {
-					result = append(result, "!")
-				}
-			}
-		}
-		log, s := a.End(setbacks[words[len(words)-1]])
-		if log != nil {
-			stored = log
-		}
-		if s.After == 0 {
-			failures++
-			result = append(result, "F")
-		}
-		results = append(results, strings.Join(result, " "))
+// attempt sends messages such as "a1", whose sort is their letter. It returns those that were not skipped.
+func attempt(stored []byte, messages string) (a *Attempt, sent []string) {
+	a = Resume(stored)
+	for m := range strings.FieldsSeq(messages) {
+		_ = a.Add(m[:1], m, func() error { // it returns nil
+			sent = append(sent, m)
+			a.Sent(m[:1], m)
+			return nil
+		})
 	}
-	return strings.Join(results, "|")
+	return a, sent
 }
 
-func TestAttempts(t *testing.T) {
-	for _, c := range []struct {
-		name        string
-		maxAttempts int
-		attempts    []string
-		want        string
-	}{
-		{"each way to wait", 1, []string{"a1 waits", "a1 b1 full", "a1 b1 c1 notnow", "a1 b1 c1 d1 passed", "d1 c1 b1 a1 waits"}, "a1|b1|c1|d1|"},
-		{"equal work counts", 1, []string{"a1 a1 waits", "a1 a1 a1 waits", "a1 a1 a1 waits"}, "a1 a1|a1|"},
-		{"an attempt ends early", 1, []string{"a1 waits", "waits", "polls", "a1 waits"}, "a1|||"},
-		{"a failure repeats", 0, []string{"a1 fails", "a1 fails"}, "a1 F|a1 F"},
-		{"a failure keeps the log", 0, []string{"a1 waits", "a1 fails", "a1 waits"}, "a1|F|"},
-		{"a poll begins a round", 0, []string{"a1 waits", "a1 polls", "a1 polls", "a1 waits"}, "a1||a1|a1"},
-		{"other work uses attempts", 2, []string{"a1 waits", "a2 waits", "a3 waits"}, "a1|a2 F|! F"},
-		{"a refusal clears the log", 1, []string{"a1 waits", "a2 fails", "a3 waits"}, "a1|! F|a3"},
-		{"a cursor fills a queue", 0, []string{"a1 full", "a2 full", "a3 waits"}, "a1|a2|a3 F"},
-		{"a cursor moves to other receivers", 0, []string{"a1 waits", "b1 waits"}, "a1|b1"},
-		{"other receivers with a limit", 1, []string{"a1 waits", "b1 waits"}, "a1|b1 F"},
-		{"canceled work is added again", 5, []string{"a1 b1 waits", "forget a1 b1 waits", "forget a1 b1 waits"}, "a1 b1|a1|a1"},
-		{"a transaction", 0, []string{"tx waits", "tx notnow"}, "F|F"},
-		{"a call", 0, []string{"call waits"}, ""},
-		{"a call with a limit", 5, []string{"call waits", "call notnow", "call polls"}, "F||"},
-	} {
-		if got := run(c.maxAttempts, c.attempts...); got != c.want {
-			t.Errorf("%s: got %q, want %q", c.name, got, c.want)
+func logOf(stored []byte, messages string) []byte {
+	a, _ := attempt(stored, messages)
+	if next, _ := a.End(failure); next != nil {
+		return next
+	}
+	return stored
+}
+
+// addedByRelease returns the log after 116a1a9d has added the messages that it does not list.
+func addedByRelease(stored []byte, messages string) (next []byte, sent []string) {
+	next = slices.Clone(stored)
+	if len(next) == 0 {
+		next = []byte{version}
+	}
+	pending := counts{}
+	for b := range slices.Chunk(next[1:], entrySize) {
+		pending[entry(b)]++
+	}
+	for m := range strings.FieldsSeq(messages) {
+		if e := entryOf(m[:1], m); !pending.take(e) {
+			next, sent = append(next, e[:]...), append(sent, m)
 		}
+	}
+	return next, sent
+}
+
+func TestEachBuildSkipsWhatTheOtherHasAdded(t *testing.T) {
+	stored, _ := addedByRelease(nil, "a1 a1")
+	if _, sent := attempt(stored, "a1 a1 a1 b1"); !slices.Equal(sent, []string{"a1", "b1"}) {
+		t.Errorf("this build has sent %q, want the third and the fourth", sent)
+	}
+	stored, sent := addedByRelease(logOf(stored, "a1 a1 a1 b1"), "a1 a1 a1 b1 c1")
+	if !slices.Equal(sent, []string{"c1"}) {
+		t.Errorf("116a1a9d has sent %q, want the last", sent)
+	}
+	if _, sent := attempt(stored, "a1 a1 a1 b1 c1"); !slices.Equal(sent, []string{"a1", "b1"}) {
+		t.Errorf("this build has sent %q, want those that have receipts", sent)
+	}
+}
+
+func TestResumed(t *testing.T) {
+	for _, c := range []struct {
+		first, retry string
+		want         bool
+	}{
+		{"a1 b1", "a1 b1 c1", false},
+		{"a1 b1 c1", "d1 c1 b1 a1", false}, // a map
+		{"a1 b1 z1", "z1", false},          // it finds its items done
+		{"z1 a1 b1", "z1 c1", false},
+		{"a1 a2", "a2 a3", false},
+		{"a1 a1 a1", "a1", true},
+		{"a1 z1 b1 z1", "c1 z1 d1 z1", true}, // a cursor, and a counter
+	} {
+		if a, _ := attempt(logOf(nil, c.first), c.retry); a.Resumed() != c.want {
+			t.Errorf("%q and then %q: got %t", c.first, c.retry, !c.want)
+		}
+	}
+}
+
+func TestWaitThatMultipliesIsAFailure(t *testing.T) {
+	full := wait
+	full.Full = true
+	for _, c := range []struct {
+		retry   string
+		setback retry.Setback
+		waits   bool
+	}{
+		{"a1", wait, true},
+		{"a1 a2", wait, true},
+		{"b1", wait, true},
+		{"a2", wait, false},
+		{"a2", full, true},
+	} {
+		a, _ := attempt(logOf(nil, "a1"), c.retry)
+		if _, s := a.End(c.setback); s.Waits() != c.waits {
+			t.Errorf("%q: got %+v", c.retry, s)
+		}
+	}
+	a := Resume(nil)
+	a.Unprotected()
+	if _, s := a.End(wait); s.Waits() || s.Pause != wait.After {
+		t.Errorf("got %+v, want a failure with the pause of the wait", s)
+	}
+}
+
+func TestNextRoundForgets(t *testing.T) {
+	a, _ := attempt(logOf(nil, "a1"), "a1 a2")
+	if stored, _ := a.End(poll); len(stored) != 1 {
+		t.Errorf("got a log of %d bytes, want an empty one", len(stored))
 	}
 }
 
 func TestLogIsBounded(t *testing.T) {
-	a := Resume(nil, retry.Policy{}, false, 0)
-	for i := range MaxEntries + 1 {
-		if err := a.Add("a", fmt.Sprint(i), func() error { return nil }); err != nil {
-			t.Fatal(err)
+	var stored []byte
+	for i := range 3 {
+		var messages strings.Builder
+		for j := range MaxEntries + 1 {
+			messages.WriteString(" a" + strconv.Itoa(i<<20+j))
 		}
+		stored = logOf(stored, messages.String())
 	}
-	if log, s := a.End(setbacks["waits"]); len(log) != 1+MaxEntries*entrySize || s.After != 0 {
-		t.Errorf("got %d bytes and %+v, want a full log and a failure", len(log), s)
-	}
-}
-
-func TestFailedAdditionIsRepeated(t *testing.T) {
-	a := Resume(nil, retry.Policy{}, false, 0)
-	full := errors.New("full")
-	if err := a.Add("a", "1", func() error { return full }); err != full {
-		t.Errorf("got %v, want %v", err, full)
-	}
-	if log, _ := a.End(setbacks["full"]); log != nil {
-		t.Errorf("got the log %x, want none", log)
+	if want := 1 + (2*MaxEntries+3)*entrySize; len(stored) != want {
+		t.Errorf("got %d bytes, want %d", len(stored), want)
 	}
 }
 
-// The log is stored, so its form must not change.
-func TestStoredForm(t *testing.T) {
-	a := Resume(nil, retry.Policy{}, false, 0)
-	if err := a.Add("a", "b", func() error { return nil }); err != nil {
+func TestFailedAdditionIsNotListed(t *testing.T) {
+	a, refused := Resume(nil), errors.New("refused")
+	if err := a.Add("a", "1", func() error { return refused }); err != refused {
+		t.Errorf("got %v", err)
+	}
+	if stored, _ := a.End(wait); stored != nil {
+		t.Errorf("got the log %x", stored)
+	}
+}
+
+func readSample(t *testing.T, name string) []byte {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
 		t.Fatal(err)
 	}
-	log, _ := a.End(setbacks["waits"])
-	want, err := os.ReadFile("testdata/log.hex")
-	if got := fmt.Sprintf("%x\n", log); err != nil || got != string(want) {
-		t.Errorf("got %s, want %s, %v", got, want, err)
+	stored, err := hex.DecodeString(strings.TrimSpace(string(text)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return stored
+}
+
+func TestStoredForms(t *testing.T) {
+	if got := logOf(nil, "a1 b1"); !slices.Equal(got, readSample(t, "marked.hex")) {
+		t.Errorf("got %x", got)
+	}
+	a := Resume(readSample(t, "log.hex"))
+	if err := a.Add("a", "b", func() error { return errors.New("it is added again") }); err != nil {
+		t.Error(err)
 	}
 }
 
 func FuzzResume(f *testing.F) {
-	f.Add([]byte{version, 1, 2, 3})
-	f.Add(append([]byte{version}, make([]byte, entrySize)...))
+	f.Add(logOf(nil, "a1 b1"))
 	f.Fuzz(func(t *testing.T, stored []byte) {
-		a := Resume(stored, retry.Policy{}, false, 0)
-		if err := a.Add("a", "b", func() error { return nil }); err != nil {
-			t.Fatal(err)
-		}
-		if log, _ := a.End(setbacks["waits"]); log != nil && len(log)%entrySize != 1 {
-			t.Errorf("got a log of %d bytes", len(log))
+		next := logOf(stored, "a1 c1")
+		if again := logOf(next, "a1 c1"); len(stored) < 1000 && len(again) > len(next) {
+			t.Errorf("an equal attempt has made the log grow from %d to %d bytes", len(next), len(again))
 		}
 	})
 }

@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package addlog keeps a job or a step that waits from multiplying its effects.
+// Package addlog records what the attempts of a job or a step have sent. Receipts keep a retry from repeating that, so
+// the log has two other uses:
 //
-// Work that waits runs again without limit, and each attempt starts from the beginning. So an attempt that ends in
-// waiting stores a log of the posts, jobs, runs and signals that it has added, and later attempts skip those.
-//
-// An attempt may also have an effect that the next one cannot skip. It then counts as a failure, so that the retry
-// policy limits how often the effect is repeated.
+//   - It shows a retry that has not started from the top, whose new messages may have been taken for repeats.
+//   - 116a1a9d leaves no receipts, and skips what the log lists instead. So each build skips what the other has added.
 package addlog

@@ -5,8 +5,6 @@ package calltrail
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -53,6 +51,9 @@ type Attempt struct {
 	saved   bool  // the open trail is stored
 	closed  bool  // a later attempt may own the stored trail
 	pending int   // calls under way
+	edited  bool  // trail differs from the stored one in more than its calls
+	// ofRound has the listed calls whose ids the next round does not use.
+	ofRound []uint64
 }
 
 // Resume begins an attempt. stored is empty for the first. lifetime is that of most of its receipts.
@@ -73,6 +74,7 @@ func (a *Attempt) Open(now time.Time) []byte {
 	a.opened = cmp.Or(a.opened, rememberedUntil(now, a.lifetime))
 	open := a.trail
 	open.open(a.opened)
+	open.state = unsure | used
 	return open.encode()
 }
 
@@ -91,8 +93,7 @@ const (
 // Call admits a call whose receipt will have the given lifetime, or returns ErrTooOld or the error of Save. The caller
 // must call end once.
 func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime time.Duration) (end func(Delivery), _ error) {
-	sum := sha256.Sum256([]byte(id))
-	hash := binary.BigEndian.Uint64(sum[:])
+	hash := hashOf(id)
 	a.mu.Lock()
 	before := a.trail.until(hash)
 	if before != 0 && before < now.UnixMicro() {
@@ -139,11 +140,12 @@ func (a *Attempt) Close() []byte {
 	defer a.mu.Unlock()
 	wasClosed := a.closed
 	a.closed = true
-	if wasClosed || a.opened == 0 {
+	if wasClosed || a.opened == 0 && !a.edited {
 		return nil
 	}
 	if a.pending > 0 {
 		a.trail.open(a.opened)
+		a.trail.state = unsure | used
 	}
 	return a.trail.encode()
 }

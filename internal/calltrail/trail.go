@@ -4,20 +4,52 @@ package calltrail
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/binary"
 	"maps"
 	"slices"
 	"time"
 )
 
-// maxCalls bounds the calls that a trail lists.
-const maxCalls = 64
+const (
+	// maxCalls bounds the calls that a trail lists, and those that it keeps.
+	maxCalls = 4096
+	// maxCarried bounds the calls that a job takes into its next round.
+	maxCarried = 64
+)
 
-// trail is stored as varints: others, and then the hash and the time of each call. Times are Unix microseconds.
+// trail is stored as varints: others, and then pairs of a hash and a value. The value of a call is its time, in Unix
+// microseconds. The other fields are stored as pairs too, so that 116a1a9d passes them on.
 type trail struct {
 	calls map[uint64]int64
+	// kept has the calls without an effect on whose outcome the work has built.
+	kept map[uint64]bool
+	// epoch counts the rounds that have sent something.
+	epoch uint64
+	state state
 	// others is until when the calls that are not listed are remembered, or 0 if there are none.
 	others int64
+}
+
+// state is what the attempts of a round have left behind.
+type state uint64
+
+const (
+	// unsure says that kept may be incomplete, because an attempt was cut off.
+	unsure state = 1 << iota
+	// used says that an attempt may have had an effect.
+	used
+)
+
+const (
+	epochHash = 0
+	stateHash = 1
+	keptValue = 1
+)
+
+func hashOf(id string) uint64 {
+	sum := sha256.Sum256([]byte(id))
+	return binary.BigEndian.Uint64(sum[:])
 }
 
 func decode(stored []byte) trail {
@@ -36,19 +68,49 @@ func decode(stored []byte) trail {
 		t.others = int64(numbers[0])
 	}
 	for i := 2; i < len(numbers); i += 2 {
-		t.calls[numbers[i-1]] = int64(numbers[i])
+		switch hash, value := numbers[i-1], numbers[i]; {
+		case hash == epochHash:
+			t.epoch = value
+		case hash == stateHash:
+			t.state = state(value)
+		case value == keptValue:
+			t.keep(hash)
+		default:
+			t.calls[hash] = int64(value)
+		}
 	}
 	return t
 }
 
 func (t trail) encode() []byte {
 	stored := binary.AppendUvarint(nil, uint64(t.others))
+	add := func(hash, value uint64) {
+		if value != 0 {
+			stored = binary.AppendUvarint(binary.AppendUvarint(stored, hash), value)
+		}
+	}
+	add(epochHash, t.epoch)
+	add(stateHash, uint64(t.state))
 	for _, hash := range slices.Sorted(maps.Keys(t.calls)) {
-		stored = binary.AppendUvarint(stored, hash)
-		stored = binary.AppendUvarint(stored, uint64(t.calls[hash]))
+		add(hash, uint64(t.calls[hash]))
+	}
+	for _, hash := range slices.Sorted(maps.Keys(t.kept)) {
+		add(hash, keptValue)
 	}
 	return stored
 }
+
+// keep adds a call to kept. If that is full, all calls count as kept: see keepsAll.
+func (t *trail) keep(hash uint64) {
+	if t.kept == nil {
+		t.kept = map[uint64]bool{}
+	}
+	if !t.keepsAll() {
+		t.kept[hash] = true
+	}
+}
+
+func (t *trail) keepsAll() bool { return len(t.kept) >= maxCalls }
 
 // until returns how long a call is remembered, or 0 if it has not been made.
 func (t trail) until(hash uint64) int64 { return cmp.Or(t.calls[hash], t.others) }
@@ -68,11 +130,31 @@ func (t *trail) set(hash uint64, until int64) {
 // OpenUntil returns the trail of work that may have made any call, and whose receipts last until the given time.
 func OpenUntil(until time.Time) []byte { return trail{others: until.UnixMicro()}.encode() }
 
-// NextRound returns the trail for the next round of a job that polls. Such a job may make new calls for ever, so only
-// those that are listed can be refused.
+// Unknown returns the trail of work that has no row, and whose earlier attempts may have run anywhere.
+func Unknown() []byte { return trail{state: unsure}.encode() }
+
+// Outcomes returns a trail without its calls, or nil if that says no more than Unknown.
+func Outcomes(stored []byte) []byte {
+	t := decode(stored)
+	if len(stored) == 0 || t.state&unsure != 0 && len(t.kept) == 0 {
+		return nil
+	}
+	return trail{kept: t.kept, state: t.state}.encode()
+}
+
+// NextRound returns the trail for the next round of a job that continues. Such a job may make new calls for ever, so
+// only those that are listed can be refused.
 func NextRound(stored []byte) []byte {
 	if len(stored) == 0 {
 		return nil
 	}
-	return trail{calls: decode(stored).calls}.encode()
+	t := decode(stored)
+	oldestFirst := slices.SortedFunc(maps.Keys(t.calls), func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(t.calls[a], t.calls[b]), cmp.Compare(a, b))
+	})
+	for _, hash := range oldestFirst[min(len(oldestFirst), maxCarried):] {
+		delete(t.calls, hash)
+	}
+	t.others = 0
+	return t.encode()
 }

@@ -9,6 +9,9 @@ type Key struct {
 	Request Request
 }
 
+// Keyed is a call option that sets a Key.
+type Keyed interface{ IdempotencyKey() Key }
+
 // Request is the request of a client, which may cause several calls.
 type Request interface {
 	// Fingerprint identifies the request and, within it, the message with this digest to this destination. It is ""

@@ -44,6 +44,8 @@ type Ticket interface {
 	Resends() bool
 	// Journal returns nil unless the caller must remember the outcome, because the server cannot.
 	Journal() Journal
+	// Unchanged is called before End if the server has reported that the call changed nothing.
+	Unchanged()
 	// End is called once, with the result, when no further attempt will be made. It returns the error for the caller.
 	End(err error) error
 }
@@ -73,4 +75,6 @@ type Stamped interface {
 	Result() (value any, err error)
 	// Set replaces the result. fill gets a pointer to a zero value, and returns the reply's error.
 	Set(fill func(value any) error)
+	// Unchanged makes the reply report that the call has changed nothing. It must precede Send.
+	Unchanged()
 }

@@ -153,9 +153,12 @@ func TestWaitingDoesNotMultiplyEffects(t *testing.T) {
 	}, funds, count, job, flow, listener, servicetest.FewShards())
 }
 
-// An effect that the next attempt cannot skip happens no more often than MaxAttempts allows.
-func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
+func TestWaitingRepeatsNoCallOrTransaction(t *testing.T) {
 	var database *db.DB
+	relay := newPostedTurn(func(_ *fund, self *banyan.Self) error {
+		_, err := banyan.Call(self, funds.Of("once/nested"), deposit{Cents: 1})
+		return errors.Join(err, registry.ErrOffline)
+	})
 	effects := map[string]func(ctx context.Context, key string) error{
 		"time": func(ctx context.Context, key string) error {
 			return place.Post(ctx, funds.Of(key), creditCent{time.Now()})
@@ -168,10 +171,6 @@ func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
 			return database.Update(ctx, func(tx *db.Tx) error { return place.PostTx(tx, funds.Of(key), creditCent{}) })
 		},
 		"nested": func(ctx context.Context, key string) error {
-			relay := newPostedTurn(func(_ *fund, self *banyan.Self) error {
-				_, err := banyan.Call(self, funds.Of(key), deposit{Cents: 1})
-				return errors.Join(err, registry.ErrOffline)
-			})
 			_, err := banyan.Call(ctx, funds.Of("relay/"+key), handle[fund]{relay.ID})
 			return err
 		},
@@ -189,28 +188,20 @@ func TestWaitingUsesAttemptsForOtherEffects(t *testing.T) {
 		}
 		return registry.ErrOffline
 	}
-	once := place.Jobs("once", run, place.MaxAttempts(1))
-	thrice := place.Jobs("thrice", run, place.MaxAttempts(3))
+	job := place.Jobs("once", run, place.MaxAttempts(1))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		database = c.Service(0).DB
 		for effect := range effects {
-			must(t, once.Enqueue(c.On(0), "once/"+effect))
-			must(t, thrice.Enqueue(c.On(0), "thrice/"+effect))
+			must(t, job.Enqueue(c.On(0), "once/"+effect))
 		}
 		c.Pass(time.Hour)
-		for _, effect := range []string{"time", "call", "transaction", "nested"} {
+		for effect := range effects {
 			expectCents(t, c.On(0), "once/"+effect, 1)
-			expectCents(t, c.On(0), "thrice/"+effect, 3)
 		}
-		expectCents(t, c.On(0), "thrice/saved", 1)
-		letters := allDeadLetters(t, c)
-		unexplained := func(l place.DeadLetter) bool {
-			return !strings.Contains(l.Error, "this counts as a failure") && !strings.Contains(l.Error, "add the same work in each attempt")
+		if letters := allDeadLetters(t, c); len(letters) != 0 {
+			t.Errorf("got the dead letters %+v, want jobs that still wait", letters)
 		}
-		if len(letters) != 2*len(effects) || slices.ContainsFunc(letters, unexplained) {
-			t.Errorf("got the dead letters %+v, want %d with their reasons", letters, 2*len(effects))
-		}
-	}, funds, savedFunds, once, thrice, servicetest.FewShards())
+	}, funds, savedFunds, job, servicetest.FewShards())
 }
 
 // These jobs add their work for another receiver in each attempt, or in a way that is not a plain post.
@@ -236,6 +227,7 @@ func TestWaitingDoesNotMultiplyRunsAndSignals(t *testing.T) {
 	effects := map[string]func(context.Context) error{
 		"fixed":  func(ctx context.Context) error { return flow.Start(ctx, "fixed", "fixed") },
 		"random": func(ctx context.Context) error { return flow.Start(ctx, rand.Text(), "random") },
+		"new id": func(ctx context.Context) error { return flow.Start(ctx, place.NewID(ctx), "new id") },
 		"signal": func(ctx context.Context) error {
 			return database.View(ctx, func(tx *db.Tx) error { return ping.Send(tx.Context(), flow.Of("signal"), 1) })
 		},
@@ -250,7 +242,8 @@ func TestWaitingDoesNotMultiplyRunsAndSignals(t *testing.T) {
 			must(t, job.Enqueue(c.On(0), effect))
 		}
 		c.Pass(time.Hour)
-		if all, want := slices.Sorted(slices.Values(got.all())), []string{"fixed", "random", "signal", "signal"}; !slices.Equal(all, want) {
+		// The second run with a random id shows that the job would start one in each attempt, and uses up its attempts.
+		if all, want := slices.Sorted(slices.Values(got.all())), []string{"fixed", "new id", "random", "random", "signal", "signal"}; !slices.Equal(all, want) {
 			t.Errorf("got %q, want %q", all, want)
 		}
 	}, funds, job, flow, servicetest.FewShards())
@@ -285,7 +278,7 @@ func TestWaitingLosesNoNamedJob(t *testing.T) {
 			must(t, job.Enqueue(c.On(0), name))
 		}
 		c.Pass(5 * time.Minute)
-		if all, want := slices.Sorted(slices.Values(ran.all())), []string{"changed", "update", "view"}; !slices.Equal(all, want) {
+		if all, want := slices.Sorted(slices.Values(ran.all())), []string{"argument", "update", "view"}; !slices.Equal(all, want) {
 			t.Errorf("got %q, want %q", all, want)
 		}
 	}, funds, job, named, servicetest.FewShards())

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
+)
+
+// Work runs from the top each time, so it makes the same calls. The calls of one type to one receiver are a series, and
+// the id of a call is its series and its position there. The receiver stores the outcome under that id, and gives it to
+// a repeat. It refuses another message at that position, unless it has had that message at another one: see
+// activation_order.go.
+//
+// A turn numbers its calls in cause.go, and all other work in work_run.go.
+
+// rerunner is a turn or a workRun.
+type rerunner interface {
+	// derive returns the next call of a series. It must be ended.
+	derive(to, message string, content reflect.Value, writes bool, deadline time.Time) (*nestedCall, error)
+}
+
+// rerunnerOf returns nil unless the work of ctx may run again.
+func rerunnerOf(ctx context.Context) rerunner {
+	if c := liveCause(ctx); c != nil {
+		return c
+	}
+	if r := liveRun(ctx); r != nil {
+		return r
+	}
+	return nil
+}
+
+// noteOwnEffect is called before the work of ctx sends something that has no position in a series.
+func noteOwnEffect(ctx context.Context, to string) error {
+	if r := liveRun(ctx); r != nil {
+		r.builtOn(to)
+	}
+	c := liveCause(ctx)
+	if c == nil {
+		return nil
+	}
+	if c.isProbe() {
+		return c.failProbe()
+	}
+	c.builtOnLast()
+	return nil
+}
+
+// nestedCall is one call of a run, from derive until end.
+type nestedCall struct {
+	cause *cause   // nil if run is set
+	run   *workRun // nil if cause is set
+
+	to      string
+	prefix  string // identifies its series
+	series  *series
+	number  int
+	retaken bool // an earlier call of this run had the same position
+	writes  bool
+	message reflect.Value // invalid if there is none
+	stamp
+}
+
+func newNestedCall(to string, content reflect.Value, writes bool) *nestedCall {
+	n := &nestedCall{to: to, writes: writes, message: content}
+	n.sort = stampDerived
+	if content.IsValid() {
+		n.fingerprint = nestedFingerprint(content)
+	}
+	return n
+}
+
+func (n *nestedCall) loadTrail() (*calltrail.Attempt, error) {
+	if n.run != nil {
+		return n.run.trail, nil
+	}
+	return n.cause.loadTrail()
+}
+
+func (n *nestedCall) end(end callEnd) {
+	switch {
+	case !n.writes:
+	case n.run != nil:
+		n.run.callEnded(n, end)
+	default:
+		n.cause.callEnded(n, end)
+	}
+}
+
+// callEnd is what a caller knows when its call has ended.
+type callEnd struct {
+	err          error
+	deduplicated bool // the receiver recognizes a repeat
+	unchanged    bool // the receiver has reported that neither it nor its own callees have changed
+}
+
+func (e callEnd) mayHaveChanged() bool {
+	return !e.unchanged && !errors.Is(e.err, banyan.ErrNotDelivered)
+}
+
+var errDiverged = fmt.Errorf("%w: an earlier run of this work sent another message in its place; send the same messages in "+
+	"the same order in each run, with ids from place.NewID, or name a new message with place.Once", ErrKeyReused)
+
+// callNumbers gives the calls of one run their positions. Its owner guards it.
+type callNumbers struct {
+	series map[sortKey]*series
+}
+
+type series struct {
+	last int
+	// first is the digest of the first message, and equals counts the later ones by theirs. Digests ignore times.
+	first  string
+	equals map[string]int
+	// vacant has the positions of calls that got no outcome, or have changed nothing. The same message takes its position
+	// again, so the positions do not depend on how often the work has retried or polled.
+	vacant map[string]position
+	// listed has the digests of the calls in workRun.unchanged.
+	listed map[string]bool
+	// diverged says that an earlier run made other calls, so the positions of this one identify nothing.
+	diverged bool
+}
+
+type position struct {
+	number, rank int
+	// sent is the message if it may have taken effect. Only the very same one may then take its position.
+	sent reflect.Value
+}
+
+func callID(prefix string, number int) string { return fmt.Sprintf("%x.%d", prefix, number) }
+
+// begin gives n its position in a series, and its id.
+func (u *callNumbers) begin(n *nestedCall, prefix string) error {
+	s := u.series[keyOf(prefix)]
+	if s == nil {
+		if u.series == nil {
+			u.series = map[sortKey]*series{}
+		}
+		s = &series{first: n.digest}
+		u.series[keyOf(prefix)] = s
+	}
+	if s.diverged {
+		return errDiverged
+	}
+	at, ok := s.vacant[n.digest]
+	n.retaken = ok && (!at.sent.IsValid() || reflect.DeepEqual(at.sent.Interface(), n.message.Interface()))
+	if n.retaken {
+		delete(s.vacant, n.digest)
+	} else {
+		at = s.next(n.digest)
+	}
+	n.prefix, n.series, n.number, n.id = prefix, s, at.number, callID(prefix, at.number)
+	if n.digest != "" {
+		n.rank = at.rank
+	}
+	return nil
+}
+
+func (s *series) next(digest string) position {
+	s.last++
+	if s.last == 1 {
+		return position{number: 1, rank: 1}
+	}
+	if s.equals == nil {
+		s.equals = map[string]int{s.first: 1}
+	}
+	s.equals[digest]++
+	return position{number: s.last, rank: s.equals[digest]}
+}
+
+// vacate lets an equal message take the position of n. If sent is valid, it must be the very same.
+func (n *nestedCall) vacate(sent reflect.Value) {
+	if n.digest == "" {
+		return
+	}
+	if n.series.vacant == nil {
+		n.series.vacant = map[string]position{}
+	}
+	n.series.vacant[n.digest] = position{n.number, n.rank, sent}
+}
+
+// end reports whether the call has had an answer from its handler.
+func (u *callNumbers) end(n *nestedCall, end callEnd) (answered bool) {
+	err := end.err
+	_, ofRuntime := err.(*banyan.OpError)
+	undelivered := errors.Is(err, banyan.ErrNotDelivered)
+	switch {
+	case undelivered, !ofRuntime && isTemporary(err), ofRuntime && end.deduplicated:
+		var sent reflect.Value
+		if !undelivered && (ofRuntime || errors.Is(err, context.Canceled)) {
+			sent = n.message
+		}
+		n.vacate(sent)
+	case ofRuntime:
+	case errors.Is(err, ErrKeyReused) && end.deduplicated:
+		n.series.diverged = true
+	default:
+		return true
+	}
+	return false
+}

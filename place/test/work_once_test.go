@@ -1,0 +1,406 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// The programs of this file pass no safety option, and mark no message.
+
+// basket is a list of items, and has a log with an entry for each piece of work.
+type basket struct{ Items []string }
+
+var (
+	basketOrders = place.Log[string]("orders")
+	baskets      = place.Entities("basket", func(context.Context, *banyan.Self) (*basket, error) { return &basket{}, nil },
+		place.Transactional(), basketOrders)
+	errNoItem = errors.New("the basket is empty")
+)
+
+// basketOp is one type for reads and writes, so that all of them are one series.
+type basketOp struct {
+	Do, Item string
+	Via      string // the key to which it is passed on, or ""
+	At       time.Time
+}
+
+func (m basketOp) Call(b *basket, self *banyan.Self) (int, error) {
+	if m.Via != "" {
+		return banyan.Call(self, baskets.Of(m.Via), basketOp{Do: m.Do, Item: m.Item})
+	}
+	switch m.Do {
+	case "add":
+		b.Items = append(b.Items, m.Item)
+	case "clear":
+		b.Items = nil
+	case "take":
+		if len(b.Items) == 0 {
+			return 0, errNoItem
+		}
+		b.Items = b.Items[1:]
+	case "order":
+		return 0, basketOrders.Append(self, m.Item)
+	}
+	return len(b.Items), nil
+}
+
+type basketPost struct {
+	Item string
+	At   time.Time
+}
+
+func (m basketPost) Cast(b *basket, _ *banyan.Self) error {
+	b.Items = append(b.Items, m.Item)
+	return nil
+}
+
+func init() {
+	banyan.RegisterCall[basketOp]("%test_basket_op")
+	banyan.RegisterCast[basketPost]("%test_basket_post")
+	banyan.RegisterError("test.no_item", errNoItem)
+}
+
+func onBasket(ctx context.Context, key, do, item string) (int, error) {
+	return banyan.Call(ctx, baskets.Of(key), basketOp{Do: do, Item: item, At: time.Now()})
+}
+
+func addItem(ctx context.Context, key, item string) error {
+	_, err := onBasket(ctx, key, "add", item)
+	return err
+}
+
+func expectItems(t *testing.T, c *servicetest.Cluster, key string, want ...string) {
+	t.Helper()
+	b, found, err := baskets.Peek(c.On(0), key)
+	must(t, err)
+	var got []string
+	if found {
+		got = slices.Sorted(slices.Values(b.Items))
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("basket %s: got %q, want %q", key, got, want)
+	}
+}
+
+var errMailDown = errors.New("the mail server is down")
+
+// someWork is what a test's function knows about its run.
+type someWork struct {
+	key     string // of its own basket
+	attempt int
+	db      *db.DB
+}
+
+// failsTwice is the end of work that meets an outage after it has sent its messages.
+func (w someWork) failsTwice(errs ...error) error {
+	if err := errors.Join(errs...); err != nil || w.attempt > 2 {
+		return err
+	}
+	return errMailDown
+}
+
+// inEachWork runs f as a job, a step and a consumer, on two nodes. check is called for each while they are running.
+func inEachWork(t *testing.T, f func(context.Context, someWork) error, check func(*testing.T, *servicetest.Cluster, string), more ...place.Placed) {
+	for _, kind := range []string{"job", "step", "consumer"} {
+		t.Run(kind, func(t *testing.T) {
+			var attempts atomic.Int32
+			var cluster *servicetest.Cluster
+			run := func(ctx context.Context, key string) error {
+				w := someWork{key: key, attempt: int(attempts.Add(1)), db: cluster.Service(0).DB}
+				if banyan.NodeOf(ctx) != cluster.Service(0).Node {
+					w.db = cluster.Service(1).DB
+				}
+				return f(ctx, w)
+			}
+			job := place.Jobs("work", run)
+			flow := workflow.Define("work", func(r *workflow.Run, key string) (bool, error) {
+				return workflow.Step(r, "work", func(ctx context.Context, key string) (bool, error) { return true, run(ctx, key) }, key)
+			})
+			consumer := basketOrders.Consume("work", func(ctx context.Context, batch []place.Logged[string]) error {
+				return run(ctx, batch[0].Entry)
+			})
+			servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+				cluster = c
+				switch kind {
+				case "job":
+					must(t, job.Enqueue(c.On(0), kind))
+				case "step":
+					must(t, flow.Start(c.On(0), "1", kind))
+				default:
+					_, err := onBasket(c.On(0), "orders", "order", kind)
+					must(t, err)
+				}
+				c.Pass(10 * time.Second)
+				check(t, c, kind)
+			}, append(more, baskets, job, flow, consumer, servicetest.FewShards())...)
+		})
+	}
+}
+
+func TestRetriedWorkSendsOnce(t *testing.T) {
+	follow := place.Jobs("follow", func(ctx context.Context, m basketPost) error { return addItem(ctx, m.Item, "job") })
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		to := baskets.Of(w.key)
+		ref, err := to.Resolve(ctx)
+		if err == nil {
+			_, err = banyan.Call(ctx, ref, basketOp{Do: "add", Item: "ref"})
+		}
+		return w.failsTwice(err,
+			addItem(ctx, w.key, "call"),
+			addItem(ctx, w.key, "call"),
+			addItem(ctx, w.key+"/id", place.NewID(ctx)),
+			place.Post(ctx, to, basketPost{"post", time.Now()}),
+			place.Post(ctx, to, basketPost{"post", time.Now()}),
+			follow.Enqueue(ctx, basketPost{w.key, time.Now()}),
+			follow.Enqueue(ctx, basketPost{w.key, time.Now()}),
+			w.db.Update(ctx, func(tx *db.Tx) error {
+				return errors.Join(
+					place.Post(tx.Context(), to, basketPost{Item: "tx"}),
+					place.PostTx(tx, to, basketPost{Item: "tx"}))
+			}))
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		expectItems(t, c, key, "call", "call", "job", "job", "post", "post", "ref", "tx", "tx")
+		if n, err := onBasket(c.On(0), key+"/id", "count", ""); n != 1 || err != nil {
+			t.Errorf("got %d ids, %v, want one", n, err)
+		}
+	}, follow)
+}
+
+func TestRetriedWorkMayRangeOverAMap(t *testing.T) {
+	items := strings.Split("abcdefghijkl", "")
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		counts := map[string]int{}
+		for _, item := range items {
+			counts[item] = 2
+		}
+		var errs []error
+		for item, n := range counts {
+			for range n {
+				errs = append(errs, addItem(ctx, w.key, item), place.Post(ctx, baskets.Of(w.key+"/posts"), basketPost{Item: item}))
+			}
+		}
+		return w.failsTwice(errs...)
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		want := slices.Sorted(slices.Values(slices.Concat(items, items)))
+		expectItems(t, c, key, want...)
+		expectItems(t, c, key+"/posts", want...)
+	})
+}
+
+func TestAnotherMessageInARetryIsRefused(t *testing.T) {
+	var mu sync.Mutex
+	refused := map[string]int{}
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		id := rand.Text()
+		for _, err := range []error{addItem(ctx, w.key, id), place.Post(ctx, baskets.Of(w.key), basketPost{Item: id})} {
+			if errors.Is(err, place.ErrKeyReused) {
+				mu.Lock()
+				refused[w.key]++
+				mu.Unlock()
+			}
+		}
+		return w.failsTwice()
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if n, err := onBasket(c.On(0), key, "count", ""); n != 2 || err != nil || refused[key] != 4 {
+			t.Errorf("got %d items, %v and %d refusals, want 2 and 4", n, err, refused[key])
+		}
+	})
+}
+
+func TestOnceNamesANewMessage(t *testing.T) {
+	follow := place.Jobs("follow", func(ctx context.Context, key string) error { return addItem(ctx, key, "job") })
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		item := fmt.Sprint(w.key, min(w.attempt, 2)) // a cursor
+		_, err := banyan.Call(ctx, baskets.Of(w.key), basketOp{Do: "add", Item: "call"}, place.Once("call "+item))
+		return w.failsTwice(err,
+			place.Post(ctx, baskets.Of(w.key), basketPost{Item: "post"}, place.Once("post "+item)),
+			follow.Enqueue(ctx, w.key, place.Once(item)))
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		expectItems(t, c, key, "call", "call", "job", "job", "post", "post")
+	}, follow)
+}
+
+func TestWorkPollsWithAnUnmarkedRead(t *testing.T) {
+	for name, via := range map[string]string{"direct": "", "forwarded": "front"} {
+		t.Run(name, func(t *testing.T) {
+			inEachWork(t, func(ctx context.Context, w someWork) error {
+				to, count := w.key, basketOp{Do: "count"}
+				if via != "" {
+					to, count.Via = via, w.key
+				}
+				n, err := banyan.Call(ctx, baskets.Of(to), count)
+				if err = errors.Join(err, addItem(ctx, w.key, "asked")); err != nil {
+					return err
+				}
+				if n < 2 {
+					return place.NotNow(errors.New("not ready"), time.Second)
+				}
+				return addItem(ctx, w.key+"/done", "done")
+			}, func(t *testing.T, c *servicetest.Cluster, key string) {
+				expectItems(t, c, key+"/done")
+				must(t, addItem(c.On(0), key, "answer"))
+				c.Pass(10 * time.Second)
+				expectItems(t, c, key, "answer", "asked")
+				expectItems(t, c, key+"/done", "done")
+			})
+		})
+	}
+}
+
+func TestNumberOfPollsShiftsNoWrite(t *testing.T) {
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		var errs []error
+		for range []int{2, 5, 1}[w.attempt-1] {
+			_, err := onBasket(ctx, w.key, "count", "")
+			errs = append(errs, err)
+		}
+		return w.failsTwice(append(errs, addItem(ctx, w.key, "a"), addItem(ctx, w.key, "b"))...)
+	}, func(t *testing.T, c *servicetest.Cluster, key string) { expectItems(t, c, key, "a", "b") })
+}
+
+func TestWriteWithoutEffectDoesNotUndoALaterOne(t *testing.T) {
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		n, cleared := onBasket(ctx, w.key, "clear", "")
+		_, clearedToo := onBasket(ctx, w.key+"/posts", "clear", "")
+		if n != 0 {
+			t.Errorf("attempt %d: got %d items after the clearing", w.attempt, n)
+		}
+		return w.failsTwice(cleared, clearedToo, addItem(ctx, w.key, "a"), place.Post(ctx, baskets.Of(w.key+"/posts"), basketPost{Item: "a"}))
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		expectItems(t, c, key, "a")
+		expectItems(t, c, key+"/posts", "a")
+	})
+}
+
+func TestRefusalIsKeptIfWorkHasBuiltOnIt(t *testing.T) {
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		_, err := onBasket(ctx, w.key, "take", "")
+		if errors.Is(err, errNoItem) {
+			err = addItem(ctx, w.key+"/fallback", "a")
+		}
+		// Others fill the basket meanwhile.
+		return w.failsTwice(err, addItem(banyan.NodeOf(ctx).Context(context.Background()), w.key, "b"))
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		expectItems(t, c, key, "b", "b", "b")
+		expectItems(t, c, key+"/fallback", "a")
+	})
+}
+
+func TestRefusalThatFailsWorkIsAskedAgain(t *testing.T) {
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		_, first := onBasket(ctx, w.key, "take", "")
+		between := addItem(ctx, w.key+"/between", "a")
+		_, second := onBasket(ctx, w.key+"/2", "take", "")
+		return errors.Join(first, between, second)
+	}, func(t *testing.T, c *servicetest.Cluster, key string) {
+		must(t, errors.Join(addItem(c.On(0), key, "a"), addItem(c.On(0), key+"/2", "a")))
+		c.Pass(2 * time.Minute)
+		expectItems(t, c, key)
+		expectItems(t, c, key+"/2")
+		expectItems(t, c, key+"/between", "a")
+	})
+}
+
+func TestConsumerSendsOncePerEntry(t *testing.T) {
+	var calls atomic.Int32
+	consumer := basketOrders.Consume("count", func(ctx context.Context, batch []place.Logged[string]) error {
+		for range batch {
+			if err := place.Post(ctx, baskets.Of("all"), basketPost{Item: "x"}); err != nil {
+				return err
+			}
+		}
+		if calls.Add(1)%7 == 0 && calls.Load() < 30 {
+			return errMailDown
+		}
+		return nil
+	})
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		for i := range 20 {
+			_, err := onBasket(c.On(0), fmt.Sprint(i%3), "order", "")
+			must(t, err)
+		}
+		c.Pass(time.Minute)
+		expectItems(t, c, "all", slices.Repeat([]string{"x"}, 20)...)
+	}, baskets, consumer, servicetest.FewShards())
+}
+
+func TestEachRoundOfAJobIsNewWork(t *testing.T) {
+	var attempts atomic.Int32
+	job := place.Jobs("drip", func(ctx context.Context, key string) error {
+		attempt := attempts.Add(1)
+		switch err := addItem(ctx, key, "x"); {
+		case err != nil, attempt == 6:
+			return err
+		case attempt%2 == 1: // each round fails once
+			return errMailDown
+		}
+		return place.Continue(ctx, time.Second)
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, job.Enqueue(c.On(0), "a"))
+		c.Pass(time.Minute)
+		expectItems(t, c, "a", "x", "x", "x")
+	}, baskets, job, servicetest.FewShards())
+}
+
+func TestRetryThatResumesIsReported(t *testing.T) {
+	var cursor atomic.Int32
+	job := place.Jobs("fill", func(ctx context.Context, key string) error {
+		for ; cursor.Load() < 5; cursor.Add(1) {
+			if cursor.Load() == 3 && place.Attempt(ctx) == 1 {
+				return errMailDown
+			}
+			if err := place.Post(ctx, baskets.Of(key), basketPost{Item: "x"}); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		var reported events
+		nodelocal.Set[turn.Strict](c.Service(0).Node, func(err error) { reported.add(err.Error()) })
+		must(t, job.Enqueue(c.On(0), "a"))
+		c.Pass(time.Minute)
+		if got := reported.all(); len(got) != 1 || !strings.Contains(got[0], `job "fill": its retry did not start from the top`) {
+			t.Errorf("got the reports %q", got)
+		}
+	}, baskets, job, servicetest.FewShards())
+}
+
+func TestWorkSendsOnceAtEveryCrash(t *testing.T) {
+	job := place.Jobs("refund", func(ctx context.Context, key string) error {
+		_, err := onBasket(ctx, key, "clear", "")
+		return errors.Join(err, addItem(ctx, key, "call"), place.Post(ctx, baskets.Of(key), basketPost{Item: "post"}))
+	})
+	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
+		for job.Enqueue(c.On(0), "a", place.Once("1")) != nil {
+			c.Pass(time.Second)
+		}
+	}, func(c *servicetest.Cluster) error {
+		b, found, err := baskets.Peek(c.On(0), "a")
+		if !found || !slices.Equal(b.Items, []string{"call", "post"}) {
+			return fmt.Errorf("got %+v, %v", b, err)
+		}
+		return nil
+	}, baskets, job, servicetest.FewShards())
+}

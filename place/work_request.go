@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// RequestContext returns the context for one run of a request with an idempotency key. All that is sent with it takes
+// effect once for that key and user, and is refused with ErrKeyReused if another request has used them.
+//
+// identify is called once, when the request first sends something, and its error fails all that it sends. Call end with
+// the error of the response, or nil. After a temporary error, a repeat asks again where it was refused.
+func (internals) RequestContext(ctx context.Context, identify func() (placehook.RequestID, error)) (_ context.Context, end func(error)) {
+	r := &workRun{name: "request"}
+	var identified atomic.Bool
+	r.prepare = sync.OnceValue(func() error {
+		id, err := identify()
+		if err != nil {
+			return err
+		}
+		r.sends = digestOf("request", id.Key, id.User)
+		r.request = digestOf(id.Digest)
+		r.root = digestOf(r.sends, r.request)
+		r.resumeRowless(ctx)
+		identified.Store(true)
+		return nil
+	})
+	return turn.WithCause(ctx, r), func(err error) {
+		if err != nil && identified.Load() && isTemporary(err) {
+			r.failRowless(ctx, err)
+		}
+	}
+}
