@@ -79,7 +79,7 @@ type entry struct {
 func entryOf[F fields[F]](e place.Logged[Entry[F]]) entry {
 	amount, _ := e.Entry.Extra.read()
 	m := e.Entry.Message
-	return entry{e.Key, e.LogCursor(), m.Token, m.From, amount, e.Entry.Revision, e.Replaces, e.Deletes, e.ID}
+	return entry{e.Key, e.LogCursor(), m.Token, m.From.execution(), amount, e.Entry.Revision, e.Replaces, e.Deletes, e.ID}
 }
 
 func (e entry) isEdit() bool { return e.replaces != "" || e.deletes != "" }
@@ -210,7 +210,8 @@ func declareJournal[F fields[F]](w *world, b *build, dropped string) []place.Opt
 	log := place.Log[Entry[F]](journal, keep...)
 	newEntry := func(m Message) Entry[F] {
 		var extra F
-		return Entry[F]{Message: m, Extra: extra.with(m.From, 0)}
+		op, _ := m.Token.parts()
+		return Entry[F]{Message: m, Extra: extra.with(op, 0)}
 	}
 	b.accounts.append = func(self *banyan.Self, m Message) error { return log.Append(self, newEntry(m)) }
 	b.accounts.add = func(self *banyan.Self, m Message) (string, error) { return log.Add(self, newEntry(m)) }

@@ -79,7 +79,7 @@ func (w *world) reportFailure(job Message, err error) Message {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.checkExpiry(job.Token, err.Error(), now())
-	w.failureReports = append(w.failureReports, &failureReport{job.From, now(), err})
+	w.failureReports = append(w.failureReports, &failureReport{job.From.execution(), now(), err})
 	return Message{Token: job.Token, Failed: true, State: len(w.failureReports) - 1}
 }
 

@@ -180,7 +180,7 @@ func (a actor) message(e *effect) Message {
 	m.Novel = e.op.has(Novel)
 	// A cast may leave before its turn commits, and the reply of a job has no turn.
 	if e.bound && e.op.Do != Cast && e.op.Do != Answer {
-		m.From = a.execution.id
+		m.From = originOf(a.execution.id)
 		m.Sender = declarationOf(a.execution.process)
 	}
 	if e.op.has(Stateful) && a.self != nil {

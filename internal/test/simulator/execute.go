@@ -44,7 +44,7 @@ func (n *node) begin(r role, m Message) (*execution, error) {
 		token:     m.Token,
 		op:        op,
 		node:      n,
-		from:      m.From,
+		from:      m.From.execution(),
 		outcome:   Success,
 		period:    period{from: now(), to: never},
 		confirmed: never,
@@ -58,7 +58,7 @@ func (n *node) begin(r role, m Message) (*execution, error) {
 	w.executions = append(w.executions, e)
 	w.byToken[e.token] = append(w.byToken[e.token], e)
 	if op.Do != Remind { // one that is due fires before the turn that has set it has committed
-		w.confirm(m.From, byMessage)
+		w.confirm(m.From.execution(), byMessage)
 	}
 	w.tracef("%s %d of %s begins on node %d, to end in %s", r, e.id, e.token, n.number, e.outcome)
 	return e, nil

@@ -91,7 +91,7 @@ func (n *node) consumeEntry(ctx context.Context, entry entry) error {
 		return nil
 	}
 	w.locked(func() { w.entryTokens[entryAddress{entry.key, entry.cursor}] = entry.token })
-	e, err := n.begin(entryRole, Message{Token: entry.token, From: entry.from})
+	e, err := n.begin(entryRole, Message{Token: entry.token, From: originOf(entry.from)})
 	if err != nil {
 		return err
 	}
@@ -146,8 +146,8 @@ func (w *world) checkEntry(got entry) {
 	w.confirm(got.from, byMessage)
 	w.confirm(got.revision, byMessage)
 	by := w.execution(got.from)
-	if by == nil || by.process != account+"/"+got.key || got.amount != got.from {
-		w.fail(wrongEntry, nil, "got %+v at %v, whose amount must equal the turn that has appended it", got, now())
+	if op, _ := got.token.parts(); by == nil || by.process != account+"/"+got.key || got.amount != op {
+		w.fail(wrongEntry, nil, "got %+v at %v, whose amount must equal the id of its op", got, now())
 	}
 }
 

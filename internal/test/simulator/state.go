@@ -183,7 +183,7 @@ func convert[F fields[F]](extra *F, data []byte) error {
 	return err
 }
 
-// Entry is an entry of the log. Its amount is the id of the turn that has appended it.
+// Entry is an entry of the log. Its amount is the id of its op.
 type Entry[F fields[F]] struct {
 	Message Message
 	Extra   F
@@ -197,8 +197,8 @@ func (e *Entry[F]) Restore(_ int, data []byte) error { return convert(&e.Extra, 
 // Message tells its receiver which op to execute.
 type Message struct {
 	Token token
-	// From is the execution with which the message commits, or 0. A call never has it, because its rerun must be equal.
-	From int
+	// From is the execution with which the message commits, if any.
+	From origin
 	// Sender is the declaration of the process that adds a job.
 	Sender string
 	// State is the number of the caller's turns, with the flag Stateful. For a step it is an earlier result.
@@ -211,6 +211,13 @@ type Message struct {
 	// Failed marks the message of place.OnFailure, and Ping that of a probe.
 	Failed, Ping bool
 }
+
+// origin is the id of an execution, or 0. A rerun must send the same message apart from times, so it is stored as one.
+type origin struct{ Time time.Time }
+
+func originOf(execution int) origin { return origin{time.Unix(int64(execution), 0).UTC()} }
+
+func (o origin) execution() int { return int(max(o.Time.Unix(), 0)) }
 
 // Reply is the result of a call, a step or a run.
 type Reply struct {
