@@ -82,6 +82,9 @@ type (
 
 // callAll implements CallAll. For an interceptor all calls are one step, of whose errors only a refusal is yielded.
 func (o *outgoing) callAll(ctx context.Context, resolve manyResolver, opts []CallOption, yield func(untypedReply) bool) {
+	if record := o.recordOf(ctx); record != nil && !isBookkeeping(o.value()) {
+		record.Add(idempotent(o.value()))
+	}
 	i := o.interceptor(ctx)
 	if i == nil {
 		o.gatherReplies(ctx, resolve, opts, yield)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/effects"
 )
 
 // Cast sends a note to a server and does not wait for it to be handled. nil means: it is in the mailbox, or in the
@@ -30,6 +31,11 @@ func (o *outgoing) cast(ctx context.Context) error {
 	if carry.Users.Load() != 0 {
 		if i := o.interceptor(ctx); i != nil {
 			return interceptCast(ctx, i, *o)
+		}
+	}
+	if effects.Used() {
+		if record := o.recordOf(ctx); record != nil {
+			return castRecorded(ctx, record, *o)
 		}
 	}
 	rec := o.rec

@@ -141,7 +141,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	case found.Outcome != nil:
 		a.createsNothing()
 		replay(r, found.Outcome)
-		if found.Outcome[0] == outcomeUnchanged {
+		if found.Outcome[0] == outcomeUnchanged || c.replaysRollback(a, found.Outcome[0]) {
 			r.Unchanged()
 		}
 		l.renew(c, found)
@@ -163,6 +163,18 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 		r.Fail(reason)
 	}
 	return true
+}
+
+// isOfRequest reports whether a request has made the call itself, without an option.
+func (s *stamp) isOfRequest() bool {
+	return s.sort == stampDerived && s.work == "" && s.stableID == s.id
+}
+
+// replaysRollback reports whether a client's call gets the stored error of a turn that was rolled back. Its response
+// must be the same as the first.
+func (c *stampedCall) replaysRollback(a *activation, kind byte) bool {
+	ofClient := c.sort == stampOnce || c.isOfRequest()
+	return ofClient && a.d.saving == transactional && (kind == outcomeError || kind == outcomeRefusal)
 }
 
 // open sets the times of a call whose handler is about to run, and returns its cause.
@@ -277,6 +289,8 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		c.replaces = kind == outcomeUnchanged && parseDetail(found.Detail).rank > 0 // 116a1a9d has not looked at its calls
 		return store.Receipt{}, false, nil
 	case c.idempotent && (!same || kind == outcomeUnknown):
+		return store.Receipt{}, false, nil
+	case !same && kind == outcomeUnchanged && c.isOfRequest(): // such as the lookup of another user's session
 		return store.Receipt{}, false, nil
 	case !same:
 		err = c.mismatch()
@@ -459,7 +473,7 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 	case c.outcome[0] == outcomeValue && !c.cause.changed.Load():
 		c.outcome = append([]byte{outcomeUnchanged}, c.outcome[1:]...)
 	}
-	if c.sort == stampDerived && !effect && !c.cause.changed.Load() {
+	if (c.sort == stampDerived || a.d.saving == transactional) && !effect && !c.cause.changed.Load() {
 		c.reply.Unchanged()
 	}
 	c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry

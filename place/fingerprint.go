@@ -35,6 +35,8 @@ type detail struct {
 	origin string
 	// rank is that of a derived call's stamp. Only receipts have it.
 	rank int
+	// sender is the digest of turn.Request.Identity, or "". Calls in which it differs are not repeats.
+	sender string
 }
 
 const (
@@ -51,14 +53,18 @@ func (d detail) encode() string {
 	for _, part := range []string{d.request, d.columns, d.earlier} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
-	if d.instance != "" || d.origin != "" || d.rank > 0 {
+	ranked := d.rank > 0 || d.sender != ""
+	if d.instance != "" || d.origin != "" || ranked {
 		b = append(binary.AppendUvarint(b, uint64(len(d.instance))), d.instance...)
 	}
-	if d.origin != "" || d.rank > 0 {
+	if d.origin != "" || ranked {
 		b = append(binary.AppendUvarint(b, uint64(len(d.origin))), d.origin...)
 	}
-	if d.rank > 0 {
+	if ranked {
 		b = binary.AppendUvarint(b, uint64(d.rank))
+	}
+	if d.sender != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(d.sender))), d.sender...)
 	}
 	return string(b)
 }
@@ -79,16 +85,23 @@ func parseDetail(text string) detail {
 	if len(in.Rest) > 0 {
 		d.rank = int(min(in.Next(), math.MaxInt32))
 	}
+	if len(in.Rest) > 0 {
+		d.sender = string(in.Bytes())
+	}
 	return d
 }
 
 // matches reports whether f belongs to a repeat of the call that had the fingerprint first.
 func (f fingerprint) matches(first fingerprint) bool {
-	if f.digest == first.digest {
+	if f == first {
 		return true
 	}
 	a, b := parseDetail(f.detail), parseDetail(first.detail)
 	switch {
+	case a.isOtherRequest(b):
+		return false
+	case f.digest == first.digest:
+		return true
 	case first.detail == "":
 		return a.descendsFrom(first.digest)
 	case f.detail == "":
@@ -96,6 +109,23 @@ func (f fingerprint) matches(first fingerprint) bool {
 	}
 	return a.request != "" && a.request == b.request || a.agrees(b)
 }
+
+// isOtherRequest reports whether two calls come from different HTTP requests, whatever their messages are.
+func (d detail) isOtherRequest(first detail) bool {
+	switch {
+	case d.request != "" && d.request == first.request:
+		return false
+	case d.sender != "" && first.sender != "":
+		return d.sender != first.sender
+	}
+	// Without a sender, another user cannot be told from a renewed token. The key of a named user has only that user.
+	return d.request != "" && first.request != "" && !d.isOfNamedUser() && !first.isOfNamedUser()
+}
+
+// namedUser begins the sender of a call whose key is scoped to its user.
+const namedUser = "u"
+
+func (d detail) isOfNamedUser() bool { return len(d.sender) > len(sortKey{}) }
 
 func (d detail) descendsFrom(digest string) bool {
 	for rest := d.earlier; rest != ""; rest = rest[earlierSize:] {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -251,6 +252,7 @@ type ticket struct {
 	ended      func(calltrail.Delivery) // nil unless a trail follows the call
 	resends    bool                     // always so with a key
 	repeatable bool                     // it has a key, and a turn that fails has no effect
+	recorded   *effects.Operation       // nil unless an HTTP request makes the call
 	unchanged  bool                     // the callee has reported that
 }
 
@@ -266,6 +268,9 @@ func (t *ticket) Journal() turn.Journal { return t.journal }
 func (t *ticket) Unchanged() { t.unchanged = true }
 
 func (t *ticket) End(err error) error {
+	if t.recorded != nil {
+		t.recorded.Unchanged = t.unchanged
+	}
 	if t.lane != nil {
 		var stray time.Duration
 		// An attempt may still be in transit. The server must then recognize it: see callLane.strayUntil.
@@ -381,9 +386,20 @@ func (d *childStamper[S]) Stamp(ctx context.Context, query any, key turn.Key, de
 
 func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
 	to, err := dest.locate(ctx)
-	switch {
-	case err != nil:
+	if err == nil {
+		key, err = keyForCall(ctx, to, query, key, deadline)
+	}
+	if err != nil {
 		return nil, err
+	}
+	t, err := ticketFor(ctx, to, query, key, deadline)
+	recordTicket(ctx, t)
+	return t, err
+}
+
+// ticketFor returns nil for a call that needs no stamp.
+func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) {
+	switch {
 	case key.ID != "":
 		if err := noteOwnEffect(ctx, to.name()); err != nil {
 			return nil, err

@@ -74,16 +74,16 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 	if len(key.ID) > maxOnceKey {
 		return nil, fmt.Errorf("place: %w: it has %d bytes, and the limit is %d", ErrInvalidKey, len(key.ID), maxOnceKey)
 	}
-	digest, d, err := describeMessage(reflect.ValueOf(query), true)
+	digest, d, err := describeKeyed(ctx, query)
 	if err != nil {
 		return nil, codecError{fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)}
 	}
 	compared := placehook.ComparedValue(ctx, query)
-	if compared.Type() != reflect.TypeOf(query) {
-		// The digest stays, and is all that matches a receipt of an earlier release: its columns have another name.
-		d.columns = columnsOf(compared, messageName(reflect.TypeOf(query))+" by value", true)
-	}
 	if key.Request != nil {
+		d.sender = digestOf(key.Request.Identity(key.OfUser))
+		if key.OfUser {
+			d.sender = namedUser + d.sender
+		}
 		if request := key.Request.Fingerprint(digestOf(to.d.name, to.key, key.ID), digest); request != "" {
 			d.request = digestOf(request)
 		}
@@ -99,4 +99,14 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 		sent.Store(true)
 	}
 	return t, nil
+}
+
+// describeKeyed is describeMessage for a call with a key.
+func describeKeyed(ctx context.Context, query any) (digest string, d detail, err error) {
+	digest, d, err = describeMessage(reflect.ValueOf(query), true)
+	if compared := placehook.ComparedValue(ctx, query); err == nil && compared.Type() != reflect.TypeOf(query) {
+		// The digest stays, and is all that matches a receipt of an earlier release: its columns have another name.
+		d.columns = columnsOf(compared, messageName(reflect.TypeOf(query))+" by value", true)
+	}
+	return digest, d, err
 }

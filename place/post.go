@@ -348,7 +348,8 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 const maxTurnItems = 3 << 20
 
 // postAlone stores a post that is not part of a turn or a transaction.
-func (p *Placer) postAlone(ctx context.Context, to target, item store.Item, message reflect.Value) error {
+func (p *Placer) postAlone(ctx context.Context, to target, item store.Item, message reflect.Value) (err error) {
+	defer func() { recordEffect(ctx, err, liveRun(ctx) != nil) }()
 	if liveRun(ctx) == nil { // a turn has journaled it
 		return p.commitPost(ctx, to, item, nil)
 	}

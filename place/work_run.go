@@ -32,7 +32,8 @@ type workRun struct {
 	// batch says that it stands for several log entries, and has no workID: see runBatch.
 	batch bool
 	workID
-	log *addlog.Attempt // nil unless the work has a row
+	log    *addlog.Attempt // nil unless the work has a row
+	option *requestOption  // nil unless it is a request
 
 	added positions // see identifyDetached
 	sent  positions // see sentRows
@@ -119,23 +120,21 @@ func (r *workRun) Stamp(ctx context.Context, to turn.Address, query any, deadlin
 	if err != nil || who.Name == "" {
 		return nil, err
 	}
-	return r.ticket(ctx, who, defaultRetention, query, deadline)
+	t, err := r.ticket(ctx, who, defaultRetention, query, deadline)
+	recordTicket(ctx, t)
+	return t, err
 }
 
 // ticket returns the ticket of a call that is not read-only.
 func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration, query any, deadline time.Time) (turn.Ticket, error) {
 	_, idempotent := markersOf(query)
-	message, content := messageName(reflect.TypeOf(query)), reflect.Value{}
+	message, content := seriesName(query), reflect.Value{}
 	add, addsJob := query.(addJob)
 	switch {
 	case addsJob && add.Name != "": // the name identifies the job, whatever its argument is
-		message += fmt.Sprintf(" %q %q", add.Job, add.Name)
 		content = reflect.ValueOf(add.Name)
 	case to.Receipts:
 		content = placehook.ComparedValue(ctx, query)
-	}
-	if idempotent {
-		message += " idempotent"
 	}
 	n, err := r.derive(to.Name, message, content, to.Receipts, deadline)
 	if err != nil {
@@ -156,6 +155,18 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 	}
 	t.idempotent, t.resends = idempotent, true
 	return t, nil
+}
+
+// seriesName returns what the calls of one series have in common, besides their receiver.
+func seriesName(query any) string {
+	name := messageName(reflect.TypeOf(query))
+	if add, addsJob := query.(addJob); addsJob && add.Name != "" {
+		name += fmt.Sprintf(" %q %q", add.Job, add.Name)
+	}
+	if _, idempotent := markersOf(query); idempotent {
+		name += " idempotent"
+	}
+	return name
 }
 
 func (n *nestedCall) causeOnlyStamp(idempotent bool) stamp {

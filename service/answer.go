@@ -31,7 +31,8 @@ type Problem struct {
 //	422  any other error of the program, a request that cannot be parsed, a reused key, or a state that is too large
 //	500  the program or its setup is wrong: a panic, an unregistered type, or an error of a file, of TLS or of SQL
 //	503  a node, a process, the database or another system is unavailable, or the error is [place.Temporary].
-//	     Problem.Maybe reports whether the request may have taken effect
+//	     The request is safe to repeat
+//	504  like 503, but a repeat of this POST or PATCH may take effect again
 //
 // The client sees the text that was declared with [Error], without what wraps it, and why its request cannot be parsed.
 // For any other error the body has a fixed phrase, and the error is logged.
@@ -77,13 +78,22 @@ func writeJSON(w http.ResponseWriter, status int, body any) {
 
 // responseTo is outcome.Of for the request that w answers.
 func responseTo(w http.ResponseWriter, err error) outcome.Outcome {
-	if x := exchangeOf(w); x != nil && !outcome.IsRefusal(err) {
-		if text := x.parseFailure(err); text != "" {
-			return outcome.Outcome{Status: http.StatusUnprocessableEntity, Text: text, Expected: true}
-		}
-	}
 	o := outcome.Of(err)
 	v := placeHooks.Classify(err)
 	o.Maybe = o.Maybe || v.Maybe && v.Temporary // a declared status does not take doubt back
+	x := exchangeOf(w)
+	if x == nil {
+		return o
+	}
+	if text := x.parseFailure(err); text != "" && !outcome.IsRefusal(err) {
+		o = outcome.Outcome{Status: http.StatusUnprocessableEntity, Text: text, Expected: true}
+	}
+	o.Maybe = o.Maybe || x.effects.Maybe()
+	if o.Status == http.StatusServiceUnavailable && o.Maybe && !x.isRepeatable() {
+		o.Status = http.StatusGatewayTimeout
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.failure = err
 	return o
 }

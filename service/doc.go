@@ -81,7 +81,7 @@
 //		mux := http.NewServeMux()
 //		mux.Handle("POST /carts/{user}/{item}", service.Handle(func(r *http.Request) (int, error) {
 //			add := AddItem{Item: r.PathValue("item")}
-//			return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), add, service.Once(r))
+//			return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), add)
 //		}))
 //		return mux
 //	}
@@ -136,7 +136,7 @@
 // # Handle HTTP requests
 //
 // Pass r.Context() to calls. [Handle] writes a result or an error as the response, and [Error] declares an error with
-// its status. [Once] makes a call idempotent by the request's Idempotency-Key header.
+// its status. What a request with an Idempotency-Key header sends takes effect once.
 //
 // A handler that needs the http.ResponseWriter calls [Answer] instead. [Stream] sends the states of an entity, or the
 // entries of a log, as server-sent events. [Events] does so for a channel.

@@ -36,8 +36,8 @@ func init() { banyan.RegisterCall[BuyTicket]("%buy_ticket") } // lets other node
 func ticketRoutes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /shows/{name}/tickets", service.Handle(func(r *http.Request) (int, error) {
-		// With Once, a retry that has the same Idempotency-Key header gets the same seat.
-		return banyan.Call(r.Context(), shows.Of(r.PathValue("name")), BuyTicket{}, service.Once(r))
+		// A retry that has the same Idempotency-Key header gets the same seat.
+		return banyan.Call(r.Context(), shows.Of(r.PathValue("name")), BuyTicket{})
 	}))
 	return mux
 }

@@ -11,26 +11,17 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 )
 
-// Handle returns a handler that calls f and writes its result as [Answer] does, with one difference. If a POST or PATCH
-// without an Idempotency-Key may have taken effect, the status is 504. So 503 always means that the request is safe to
-// send again.
+// Handle returns a handler that calls f and writes its result as [Answer] does:
 //
 //	mux.Handle("POST /carts/{user}", service.Handle(func(r *http.Request) (int, error) {
-//		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1}, service.Once(r))
+//		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
 //	}))
 //
-// Use Handle for each route that returns JSON, unless it needs the http.ResponseWriter.
+// Use Handle for each route that returns JSON, unless it needs the http.ResponseWriter. The request's Idempotency-Key
+// applies as in the service's own server, also in another one whose requests carry the node in their context.
 func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 	handle := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		value, err := f(r)
-		key, _ := idempotencyKey(r.Header)
-		if err != nil && key == "" && (r.Method == http.MethodPost || r.Method == http.MethodPatch) {
-			if o := responseTo(w, err); o.Status == http.StatusServiceUnavailable && o.Maybe {
-				o.Status = http.StatusGatewayTimeout
-				writeProblem(w, o, err)
-				return
-			}
-		}
 		Answer(w, value, err)
 	})
 	return withExchange(handle)
@@ -38,7 +29,8 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 
 // withExchange lets h see the exchange of its request, also in another server and behind a middleware that hides it.
 func withExchange(h http.Handler) http.HandlerFunc {
-	elsewhere := withLimits(h, httpLimits{})
+	work := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.(*exchange).serveWork(h, r) })
+	elsewhere := withLimits(work, httpLimits{foreign: true})
 	return func(w http.ResponseWriter, r *http.Request) {
 		x, _ := r.Context().Value(exchangeKey{}).(*exchange)
 		switch {

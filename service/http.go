@@ -123,7 +123,7 @@ func (s *Service) handler(l httpLimits) http.Handler {
 		s.handlers.Add(1)
 		defer s.handlers.Add(-1)
 		r.Pattern = "" // the program's mux sets its own
-		s.routes.ServeHTTP(w, r)
+		r = x.serveWork(s.routes, r)
 		if x.status.Load() != http.StatusSwitchingProtocols && !isEventStream(w.Header()) {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}

@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/service/internal/admission"
 	"github.com/banyan-go/banyan/service/internal/outcome"
@@ -27,6 +28,7 @@ type httpLimits struct {
 	maxBody      int64
 	stallTimeout time.Duration // for the header, each readQuantum of the body, and each writeQuantum of the response
 	idleTimeout  time.Duration
+	foreign      bool // the server is not that of the service
 }
 
 const (
@@ -71,25 +73,36 @@ type exchange struct {
 	read, write time.Duration
 
 	lifted bool
-	keyed  *keyedRequest // nil without an Idempotency-Key; never changes
+	keyed  *keyedRequest // nil without a valid Idempotency-Key; never changes
+	runs   []func(error) // end the runs of a keyed request
 
-	url  *url.URL // never changes
-	body bodyRecord
+	// These never change.
+	url        *url.URL
+	foreign    bool // see httpLimits
+	idempotent bool // by its method
+
+	// client is that of the first OnceFor. It is the user of the request, unless that has sent something before.
+	client  atomic.Pointer[string]
+	effects effects.Record
+	failure error // that the response reports, or nil
+	body    bodyRecord
 }
 
 func withLimits(h http.Handler, l httpLimits) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{ResponseWriter: w, conn: http.NewResponseController(w), maxBody: l.maxBody, write: l.stallTimeout}
 		x.url = r.URL
+		x.foreign = l.foreign
+		x.idempotent = r.Method != http.MethodPost && r.Method != http.MethodPatch
 		r = withArrival(r)
-		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+		r = r.WithContext(effects.With(context.WithValue(r.Context(), exchangeKey{}, x), &x.effects))
 		if r.Body != nil && r.Body != http.NoBody {
 			x.read, r.Body = l.stallTimeout, &limitedBody{ReadCloser: r.Body, x: x, declared: r.ContentLength}
 		} else {
 			x.body.failure = io.EOF
 		}
-		if len(r.Header["Idempotency-Key"]) > 0 {
-			x.keyed = newKeyedRequest(x, r)
+		if key, _ := idempotencyKey(r.Header); key != "" {
+			x.keyed = newKeyedRequest(x, r, key)
 		}
 		defer func() {
 			x.beforeWrite() // the server flushes

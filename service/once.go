@@ -15,47 +15,61 @@ import (
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
-// Once makes a call idempotent, using the request's Idempotency-Key header as the key of [place.Once]. A client that
-// repeats a request with the same key gets the first reply, and the handler of the message does not run again:
+// Once is the option [place.Once] with the request's Idempotency-Key header as the key. It is for an HTTP server of
+// your own. In the routes of [HTTP], the key applies to all that a request sends without any option.
 //
-//	cart, err := banyan.Call(r.Context(), carts.Of(user), AddItem{item}, service.Once(r))
+//	cart, err := banyan.Call(ctx, carts.Of(user), AddItem{item}, service.Once(r))
 //	service.Answer(w, cart, err)
 //
 // The key has 1 to 255 printable ASCII characters. It is either a quoted string, as in RFC 8941, or bare, without
 // quotes and commas. Both forms name the same key. If the header is missing or empty, the call has no key. If it is
 // malformed, too long or repeated, the call fails with [place.ErrInvalidKey], for which [Answer] responds with 400.
 //
-// A call is a repeat if its request is the same, even if another build derives a different message from it, or if its
-// message is the same. A request is its method, URL, body and headers, except those of proxies and tracing. Once reads
-// up to 64 KiB of the unread body, which the handler can still read afterwards. If more is left, or r has not come
-// through the service's server, only messages are compared.
-//
-// A key is scoped to the entity or singleton that is called, and covers one message to it. Authorize the request before
-// the call: the same key and message get the stored reply, regardless of who sends them. See [OnceFor].
-func Once(r *http.Request) banyan.CallOption { return once(r, func(key string) string { return key }) }
+// The key is scoped to the entity or singleton that is called, and covers one message to it. Another request with the
+// same key fails with [place.ErrKeyReused]. A request is its method, URL, body and headers, except those of proxies and
+// tracing. Once reads up to 64 KiB of the unread body, which the handler can still read afterwards. If more is left, or
+// r has come neither through the service's server nor through [Handle], the message stands for the body.
+func Once(r *http.Request) banyan.CallOption { return once(r, "", false) }
 
-// OnceFor is like [Once], but scopes the key to a client, such as the authenticated user. Two clients that choose the
-// same key do not affect each other. A key of OnceFor never matches a key of Once.
+// OnceFor is like [Once], but scopes the key to a client, as [ForUser] does. A key of OnceFor never matches a key of
+// Once.
 func OnceFor(r *http.Request, client string) banyan.CallOption {
-	return once(r, func(key string) string {
-		sum := sha256.Sum256([]byte(key + "\n" + client))
-		return "client\t" + base64.RawURLEncoding.EncodeToString(sum[:24]) // the key in a header has no tab
-	})
+	if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok {
+		x.client.CompareAndSwap(nil, &client)
+	}
+	return once(r, client, true)
 }
 
-func once(r *http.Request, scope func(key string) string) banyan.CallOption {
+func once(r *http.Request, user string, named bool) banyan.CallOption {
 	var key turn.Key
 	switch id, ok := idempotencyKey(r.Header); {
 	case !ok:
 		key.ID = refusedKey
 	case id != "":
-		key.ID = scope(id)
-		if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok && x.keyed != nil {
-			x.keyed.finish()
-			key.Request = x.keyed
-		}
+		key = scopedKey(id, user, named)
+		key.Request = requestOf(r)
 	}
 	return friend.Of[banyan.Node]().Once(key)
+}
+
+func scopedKey(id, user string, named bool) turn.Key {
+	if !named {
+		return turn.Key{ID: id}
+	}
+	sum := sha256.Sum256([]byte(id + "\n" + user))
+	return turn.Key{ID: "client\t" + base64.RawURLEncoding.EncodeToString(sum[:24]), OfUser: true} // a header has no tab
+}
+
+// requestOf returns what identifies a request with a valid key.
+func requestOf(r *http.Request) *keyedRequest {
+	if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok && x.keyed != nil {
+		x.keyed.finish()
+		return x.keyed
+	}
+	// The handler may have read the body already.
+	k := describeHead(r)
+	k.content = func() string { return "" }
+	return k
 }
 
 // refusedKey stands for an invalid header. An option cannot return an error, but a call refuses a key of this length.

@@ -4,6 +4,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -13,6 +14,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -21,18 +23,25 @@ import (
 // place of the body, which it hashes as it is read, and implements turn.Request.
 type keyedRequest struct {
 	x        *exchange
+	key      string
 	declared int64 // Content-Length, or -1
+	// head and anonymousHead are the hashes of what precedes the body, with and without the headers.
+	head, anonymousHead [sha256.Size]byte
+	// content is the hash of the body, or only its length if that was not known when the request first sent something.
+	content func() string
 
-	reading sync.Mutex
-	body    io.ReadCloser
-	hash    hash.Hash
-	hashed  int64
-	ahead   bytes.Buffer // hashed, but not read by the handler yet
-	err     error        // of the last read of body
+	reading  sync.Mutex
+	body     io.ReadCloser
+	hash     hash.Hash // of the head and the body
+	bodyHash hash.Hash
+	hashed   int64
+	ahead    bytes.Buffer // hashed, but not read by the handler yet
+	err      error        // of the last read of body
 
-	mu   sync.Mutex
-	sum  string              // "" until the whole body is hashed
-	sent map[string][]string // the digests of the distinct messages to each destination, in order
+	mu      sync.Mutex
+	sum     string              // "" until the whole body is hashed
+	bodySum string              // likewise
+	sent    map[string][]string // the digests of the distinct messages to each destination, in order
 }
 
 // maxReadAhead is how much of a body is buffered to identify a request whose handler has not read it to the end.
@@ -55,22 +64,33 @@ var volatileHeaders = []string{
 	"X-Stainless-Retry-Count",
 }
 
-// newKeyedRequest replaces the body of r, unless it has none.
-func newKeyedRequest(x *exchange, r *http.Request) *keyedRequest {
-	k := &keyedRequest{x: x, declared: r.ContentLength, hash: sha256.New()}
+// describeHead returns a request whose body is not known.
+func describeHead(r *http.Request) *keyedRequest {
+	k := &keyedRequest{declared: r.ContentLength, hash: sha256.New(), bodyHash: sha256.New()}
 	host := (&url.URL{Host: r.Host}).Hostname() // a name may select a tenant, but an address only selects a node
 	if _, err := netip.ParseAddr(host); err == nil {
 		host = ""
 	}
 	head := fmt.Appendf(nil, "%q %q %q %q\n", r.Method, host, r.URL.EscapedPath(), r.URL.RawQuery)
+	k.anonymousHead = sha256.Sum256(head)
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		if !slices.Contains(volatileHeaders, name) {
 			head = fmt.Appendf(head, "%q %q\n", name, strings.Join(r.Header[name], "\n"))
 		}
 	}
+	k.head = sha256.Sum256(head)
 	k.hash.Write(append(head, '\n'))
+	return k
+}
+
+// newKeyedRequest replaces the body of r, unless it has none.
+func newKeyedRequest(x *exchange, r *http.Request, key string) *keyedRequest {
+	k := describeHead(r)
+	k.x, k.key = x, key
+	k.content = sync.OnceValue(k.describeBody)
 	if r.Body == nil || r.Body == http.NoBody {
 		k.err, k.sum = io.EOF, string(k.hash.Sum(nil))
+		k.bodySum = string(k.bodyHash.Sum(nil))
 	} else {
 		k.body, r.Body = r.Body, k
 	}
@@ -93,11 +113,15 @@ func (k *keyedRequest) read(p []byte) (n int, _ error) {
 	}
 	n, k.err = k.body.Read(p)
 	k.hash.Write(p[:n])
+	k.bodyHash.Write(p[:n])
 	k.hashed += int64(n)
-	if k.err == io.EOF {
+	// In another server, a middleware may have read a part of the body before.
+	whole := k.hashed == k.declared || k.declared < 0 && (k.hashed > 0 || !k.x.foreign)
+	if k.err == io.EOF && whole {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.sum = string(k.hash.Sum(nil))
+		k.bodySum = string(k.bodyHash.Sum(nil))
 	}
 	return n, k.err
 }
@@ -126,6 +150,21 @@ func (k *keyedRequest) finish() {
 		n, _ := k.read(free[:cap(free)]) // the handler gets the error after the data
 		k.ahead.Write(free[:n])
 	}
+}
+
+func (k *keyedRequest) describeBody() string {
+	k.finish()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return cmp.Or(k.bodySum, strconv.FormatInt(k.declared, 10))
+}
+
+// Identity implements turn.Request. The headers of a named user do not count, since any of them may hold its token.
+func (k *keyedRequest) Identity(ofUser bool) string {
+	if ofUser {
+		return string(k.anonymousHead[:]) + k.content()
+	}
+	return string(k.head[:]) + k.content()
 }
 
 // Fingerprint implements turn.Request. A second message to one destination has another fingerprint than the first, so

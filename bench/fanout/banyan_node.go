@@ -58,7 +58,7 @@ func publish(r *http.Request) (bool, error) {
 	case r.PathValue("mode") == pubsubMode:
 		return true, topics.Publish(r.Context(), r.PathValue("room"), string(body))
 	}
-	return banyan.Call(r.Context(), rooms.Of(r.PathValue("room")), say{string(body)}, service.Once(r))
+	return banyan.Call(r.Context(), rooms.Of(r.PathValue("room")), say{string(body)})
 }
 
 func socket(w http.ResponseWriter, r *http.Request) {

@@ -33,7 +33,7 @@ func init() { banyan.RegisterCall[Buy]("%buy") } // every message needs a name; 
 func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /shows/{name}/tickets", service.Handle(func(r *http.Request) (int, error) {
-		return banyan.Call(r.Context(), shows.Of(r.PathValue("name")), Buy{Seats: 1}, service.Once(r))
+		return banyan.Call(r.Context(), shows.Of(r.PathValue("name")), Buy{Seats: 1})
 	}))
 	return mux
 }

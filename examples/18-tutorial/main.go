@@ -21,7 +21,7 @@ func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /cart/{user}/{item}", service.Handle(func(r *http.Request) ([]string, error) {
 		add := AddItem{Item: r.PathValue("item")}
-		cart, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), add, service.Once(r))
+		cart, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), add)
 		return cart.Items, err
 	}))
 	mux.Handle("GET /cart/{user}", service.Handle(func(r *http.Request) ([]string, error) {
@@ -29,7 +29,7 @@ func routes(*service.Service) http.Handler {
 		return cart.Items, err
 	}))
 	mux.Handle("POST /orders/{user}", service.Handle(func(r *http.Request) (Order, error) {
-		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), Checkout{}, service.Once(r))
+		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), Checkout{})
 	}))
 	mux.Handle("GET /orders/{user}", service.Handle(func(r *http.Request) ([]place.Logged[Order], error) {
 		latest, _, err := orders.Page(r.Context(), r.PathValue("user"), "", 20, place.Newest)

@@ -32,10 +32,10 @@ func init() {
 func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /chargers/{id}/start", service.Handle(func(r *http.Request) (bool, error) {
-		return banyan.Call(r.Context(), chargers.Of(r.PathValue("id")), Start{}, service.Once(r))
+		return banyan.Call(r.Context(), chargers.Of(r.PathValue("id")), Start{})
 	}))
 	mux.Handle("POST /chargers/{id}/stop", service.Handle(func(r *http.Request) (bool, error) {
-		return banyan.Call(r.Context(), chargers.Of(r.PathValue("id")), Stop{}, service.Once(r))
+		return banyan.Call(r.Context(), chargers.Of(r.PathValue("id")), Stop{})
 	}))
 	mux.Handle("GET /chargers/{id}", service.Handle(func(r *http.Request) (Phase, error) {
 		c, found, err := chargers.Peek(r.Context(), r.PathValue("id"))

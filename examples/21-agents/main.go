@@ -62,6 +62,6 @@ func command[M banyan.Query[S, R], S, R any](kind *place.Kind[S]) http.Handler {
 		if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
 			return reply, err
 		}
-		return banyan.Call(r.Context(), kind.Of(r.PathValue("key")), m, service.Once(r))
+		return banyan.Call(r.Context(), kind.Of(r.PathValue("key")), m)
 	})
 }

@@ -7,6 +7,8 @@ type Key struct {
 	ID string // "" for none
 	// Request describes what the key was sent with, or is nil.
 	Request Request
+	// OfUser says that ID is scoped to a user.
+	OfUser bool
 }
 
 // Keyed is a call option that sets a Key.
@@ -17,4 +19,6 @@ type Request interface {
 	// Fingerprint identifies the request and, within it, the message with this digest to this destination. It is ""
 	// if the request cannot be identified.
 	Fingerprint(destination, digest string) string
+	// Identity is the same for the repeats of the request, and differs for others. ofUser is Key.OfUser.
+	Identity(ofUser bool) string
 }

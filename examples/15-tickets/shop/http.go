@@ -102,12 +102,12 @@ func number(r *http.Request, name string, least, most int64, invalid error) (int
 	return n, nil
 }
 
-// call sends m to the entity that the path names, with the request's idempotency key, unless a parameter is invalid.
+// call sends m to the entity that the path names, unless a parameter is invalid.
 func call[S, R any, Q banyan.Query[S, R]](r *http.Request, kind *place.Kind[S], m Q, invalid error) (none R, _ error) {
 	if invalid != nil {
 		return none, invalid
 	}
-	return banyan.Call(r.Context(), kind.Of(r.PathValue(kind.Name())), m, service.Once(r))
+	return banyan.Call(r.Context(), kind.Of(r.PathValue(kind.Name())), m)
 }
 
 func peek[S any](r *http.Request, kind *place.Kind[S], missing error) (S, error) {

@@ -43,7 +43,7 @@ func call[Q banyan.Query[*Account, R], R any](r *http.Request) (none R, _ error)
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
 		return none, invalidBody(err)
 	}
-	return banyan.Call(r.Context(), accounts.Of(r.PathValue("id")), m, service.Once(r))
+	return banyan.Call(r.Context(), accounts.Of(r.PathValue("id")), m)
 }
 
 // invalidBody leaves a body that is too large to Answer, which responds with 413.
@@ -55,7 +55,7 @@ func invalidBody(err error) error {
 }
 
 func erase(r *http.Request) (bool, error) {
-	return banyan.Call(r.Context(), accounts.Of(r.PathValue("id")), Erase{}, service.Once(r))
+	return banyan.Call(r.Context(), accounts.Of(r.PathValue("id")), Erase{})
 }
 
 func account(r *http.Request) (*Account, error) {

@@ -48,6 +48,6 @@ func start(r *http.Request) (string, error) {
 
 func decide(approved bool) http.Handler {
 	return service.Handle(func(r *http.Request) (string, error) {
-		return "sent", approval.Send(r.Context(), order.Of(r.PathValue("id")), approved, service.Once(r))
+		return "sent", approval.Send(r.Context(), order.Of(r.PathValue("id")), approved)
 	})
 }

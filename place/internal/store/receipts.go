@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
+
+	"github.com/banyan-go/banyan/db"
 )
 
 // Receipt is the result of a call, in a row of its own. It outlives its entity.
@@ -75,25 +77,45 @@ func decodeReceipt(row Row) (Receipt, error) {
 // Receipt returns a committed receipt, even if it has expired. The detail of one that has been set aside has stayed
 // under its original id.
 func (e *Entry) Receipt(ctx context.Context, id string) (r Receipt, ok bool, err error) {
-	r, ok, err = e.receiptRow(ctx, id)
+	rows, err := e.shard.Rows()
+	if err != nil {
+		return r, false, err
+	}
+	return readReceipt(ctx, rows.Get, e.key, id)
+}
+
+func readReceipt(ctx context.Context, get rowGetter, key, id string) (r Receipt, ok bool, err error) {
+	r, ok, err = receiptRow(ctx, get, key, id)
 	if !ok || r.Digest == "" {
 		return r, ok, err
 	}
-	detail, ok, err := e.receiptRow(ctx, detailPrefix+strings.TrimPrefix(id, UndonePrefix))
+	detail, ok, err := receiptRow(ctx, get, key, detailPrefix+strings.TrimPrefix(id, UndonePrefix))
 	if ok && detail.Digest == r.Digest { // else an earlier release has used the id again
 		r.Detail = string(detail.Outcome)
 	}
 	return r, err == nil, err
 }
 
-func (e *Entry) receiptRow(ctx context.Context, id string) (r Receipt, ok bool, err error) {
-	rows, err := e.shard.Rows()
-	row := Row{Key: receiptKey(e.key, id)}
-	if err == nil {
-		row.Value, ok, err = rows.Get(ctx, row.Key)
-	}
+func receiptRow(ctx context.Context, get rowGetter, key, id string) (r Receipt, ok bool, err error) {
+	row := Row{Key: receiptKey(key, id)}
+	row.Value, ok, err = get(ctx, row.Key)
 	if err == nil && ok {
 		r, err = decodeReceipt(row)
 	}
 	return r, err == nil && ok, err
 }
+
+// Receipt is Entry.Receipt on any node.
+func (s *Space) Receipt(ctx context.Context, key, id string) (r Receipt, ok bool, err error) {
+	err = s.viewShardOf(ctx, key, func(tx *db.Tx, shard shardID) (err error) {
+		get := func(_ context.Context, k Key) ([]byte, bool, error) {
+			return tablesOf(s.d).shards.Lookup(tx, shard.key(k))
+		}
+		r, ok, err = readReceipt(ctx, get, key, id)
+		return err
+	})
+	return r, ok && err == nil, err
+}
+
+// rowGetter is Rows.Get.
+type rowGetter func(context.Context, Key) (value []byte, ok bool, _ error)
