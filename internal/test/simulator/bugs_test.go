@@ -102,8 +102,8 @@ var injectedBugs = map[string]injectedBug{
 	"failed-step-is-not-undone": bug("workflow/entry.go",
 		"func (e entry) attempted() bool {", "func (e entry) attempted() bool {\nif BUG && e.State == stepFailed { return false }",
 		having(2, func(_ *plan, op *Op) bool { return op.needsNoOutcome() && slices.Contains(op.Outcomes, Permanent) }), notUndone),
-	"caught-step-is-not-undone": bug("workflow/undo.go",
-		"if r.pass.mode == forward && e.owesUndo() {", "if !BUG && r.pass.mode == forward && e.owesUndo() {",
+	"caught-step-is-not-undone": bug("workflow/entry.go",
+		"== undoAtFailure && e.attempted()", "== undoAtFailure && e.attempted() && !BUG",
 		having(1, func(_ *plan, op *Op) bool {
 			return op.needsNoOutcome() && op.has(Caught) && slices.Contains(op.Outcomes, Permanent)
 		}), notUndone),
