@@ -3,13 +3,13 @@
 package main
 
 import (
-	"crypto/rand"
 	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -28,7 +28,7 @@ func routes(s *service.Service) http.Handler {
 	mux.HandleFunc("POST /device/{key}/remind", func(w http.ResponseWriter, r *http.Request) {
 		if ms, ok := number(w, r, "ms", 1000); ok {
 			value, err := banyan.Call(r.Context(), devices.Of(r.PathValue("key")),
-				Remind{rand.Text(), time.Duration(ms) * time.Millisecond})
+				Remind{place.NewID(r.Context()), time.Duration(ms) * time.Millisecond})
 			service.Answer(w, value, err)
 		}
 	})

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -213,6 +214,29 @@ func TestMessagesAreEditedAndErased(t *testing.T) {
 		defer cy.leave()
 		cy.sees("hello")
 	}, append(parts, servicetest.FewShards())...)
+}
+
+func TestPurgeContinuesAfterFailure(t *testing.T) {
+	interrupted := place.Jobs("interrupted purge", func(ctx context.Context, firstMessage time.Time) error {
+		if place.Attempt(ctx) > 1 {
+			return purge(ctx, Departure{Room: "lobby", User: "bob", At: time.Now()})
+		}
+		return errors.Join(purge(ctx, Departure{Room: "lobby", User: "bob", At: firstMessage}), errors.New("outage"))
+	})
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		bob := join(t, c, "bob")
+		defer bob.leave()
+		bob.say("one")
+		c.Pass(time.Second)
+		firstMessage := time.Now()
+		c.Pass(time.Second)
+		bob.say("two")
+		if err := interrupted.Enqueue(c.On(0), firstMessage); err != nil {
+			t.Error(err)
+		}
+		c.Pass(5 * time.Second)
+		bob.sees()
+	}, append(parts, interrupted, servicetest.FewShards())...)
 }
 
 func TestAnswerStreamsAndCanBeStopped(t *testing.T) {

@@ -52,6 +52,9 @@ func purge(ctx context.Context, d Departure) error {
 // Purge deletes messages.
 type Purge struct{ Cursors []string }
 
+// Idempotent lets a retry of the job send the messages that are left, in place of those that it has deleted.
+func (Purge) Idempotent() bool { return true }
+
 func (m Purge) Call(_ *Room, self *banyan.Self) (bool, error) {
 	for _, cursor := range m.Cursors {
 		if err := history.Delete(self, cursor); err != nil {

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"iter"
+	"strconv"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -63,14 +64,16 @@ var (
 	modelCall  = workflow.AsJob(modelLimit, place.Interruptible(), place.JobTimeout(5*time.Minute))
 )
 
-// think makes one request. Each attempt is billed, so each has its own id and its own hold on the budget.
+// think makes one request. Each attempt is billed, so each has its own id and its own hold on the budget. Its calls are
+// therefore not repeats of an earlier attempt's, and place.Once says so.
 func think(ctx context.Context, t Task) (Reply, error) {
 	messages, err := recent(ctx, t.Conversation, window)
 	if err != nil {
 		return Reply{}, err
 	}
 	request := Request{ID: rand.Text(), Tenant: t.Tenant, Messages: messages}
-	_, err = banyan.Call(ctx, tenants.Of(t.Tenant), Reserve{request.ID, request.promptTokens() + maxTokens})
+	hold := Reserve{request.ID, request.promptTokens() + maxTokens}
+	_, err = banyan.Call(ctx, tenants.Of(t.Tenant), hold, place.Once(request.ID))
 	if errors.Is(err, errOverBudget) {
 		return Reply{}, place.Permanent(err)
 	}
@@ -90,7 +93,7 @@ func think(ctx context.Context, t Task) (Reply, error) {
 
 // stream collects a reply, and shows it to the user meanwhile. It sends batches, because each costs a commit.
 func stream(ctx context.Context, t Task, request Request) (reply Reply, _ error) {
-	sent, flushed := 0, time.Now()
+	batch, sent, flushed := 0, 0, time.Now()
 	for piece, err := range service.Use[Model](ctx).Stream(ctx, request) {
 		if err != nil {
 			return Reply{}, err
@@ -99,8 +102,8 @@ func stream(ctx context.Context, t Task, request Request) (reply Reply, _ error)
 		if time.Since(flushed) >= flushEvery {
 			draft := Event{Kind: kindDraft, ID: request.ID, Text: reply.Text[sent:]}
 			// A lost piece is not worth another request: the whole reply replaces the draft.
-			_, _ = banyan.Call(ctx, conversations.Of(t.Conversation), Report{t.ID, draft})
-			sent, flushed = len(reply.Text), time.Now()
+			_, _ = banyan.Call(ctx, conversations.Of(t.Conversation), Report{t.ID, draft}, place.Once(request.ID+"/"+strconv.Itoa(batch)))
+			batch, sent, flushed = batch+1, len(reply.Text), time.Now()
 		}
 	}
 	return reply, nil

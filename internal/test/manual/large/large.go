@@ -4,6 +4,7 @@ package large
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"slices"
@@ -62,7 +63,8 @@ type Chunk struct{ After, Cursor string }
 func put(ctx context.Context, bucket string, data []byte) (Blob, error) {
 	blob := Blob{Bucket: bucket}
 	for part := range slices.Chunk(data, 250<<10) {
-		chunk, err := banyan.Call(ctx, buckets.Of(bucket), AddChunk{part})
+		// A retry may have other bytes, so each chunk is a new message.
+		chunk, err := banyan.Call(ctx, buckets.Of(bucket), AddChunk{part}, place.Once(rand.Text()))
 		if errors.Is(err, place.ErrNoEntity) {
 			return Blob{}, place.Permanent(err) // erased
 		}
