@@ -168,9 +168,9 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 // RetryDeadLetter schedules the dead letter with the given ID to run again, and returns without waiting for it to
 // run. It returns [ErrNoDeadLetter] if there is no such dead letter.
 //
-// The attempt count restarts from zero, and the [JobID] or [TurnID] stays the same. The work's nested calls, and
-// its calls with an idempotency key, still take effect only once. If their stored replies have expired, which takes
-// at least seven days, those calls fail with [banyan.ErrReplyLost].
+// The attempt count restarts from zero, and the [JobID] or [TurnID] stays the same. The work's calls, posts and jobs
+// still take effect only once. If their receipts have expired, which takes at least seven days, they fail with
+// [banyan.ErrReplyLost].
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
 	return notStarted(err)

@@ -219,8 +219,12 @@
 //
 // # Make a message take effect exactly once
 //
-// [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton; it commits with the
-// sender's turn and takes effect exactly once. A post that keeps failing becomes a [DeadLetter]. See
+// [Post] sends a message to another entity or singleton; it commits with the sender's turn and takes effect exactly
+// once. A post that keeps failing becomes a [DeadLetter].
+//
+// A turn, a job, a workflow step, a log entry or a request with an Idempotency-Key may run several times. Each call,
+// post and job that it sends with its context takes effect once. A different message in place of an earlier one fails
+// with [ErrKeyReused], so take ids from [NewID], and name a message with [Once] if it is meant to be new. See
 // docs/exactly-once.md.
 //
 // # Query and watch

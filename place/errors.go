@@ -29,7 +29,8 @@ var (
 	// commit of about 4 MiB. Nothing from the turn is saved, and retrying does not help. It is also returned when a
 	// post, job argument, log entry or workflow value exceeds its own size limit.
 	ErrStateTooLarge = codec.ErrTooLarge
-	// ErrKeyReused is returned when a call's [Once] key was already used with a different message.
+	// ErrKeyReused is returned when a call's [Once] key was already used with a different message, and when work that
+	// runs again sends an entity a different message in place of an earlier one.
 	ErrKeyReused = errors.New("the idempotency key was used for another message")
 	// ErrInvalidKey is returned when a call's [Once] key is longer than 255 bytes, and when service.Once
 	// finds a malformed or repeated Idempotency-Key header.

@@ -51,7 +51,9 @@ var uncheckedCrons sync.Map
 // Jobs run in no particular order, within the bounds of [Concurrency], [Limit] and [Rate].
 //
 // A job runs at least once: if a node dies after run has done its work, another node runs the job again. Pass
-// [JobID] to the external system as an idempotency key, so that it can recognize the repeat.
+// [JobID] to the external system as an idempotency key, so that it can recognize the repeat. The calls, posts and jobs
+// that run sends with its context take effect once: after a failure, an equal message counts as a repeat. A job that
+// resumes from a cursor must therefore return [Continue] after progress, or name its messages with [Once].
 //
 // If run returns an error, panics or exceeds its [JobTimeout], the job is retried with exponential backoff. After
 // [MaxAttempts] failures, 20 by default, or an error marked [Permanent], it becomes a [DeadLetter]. So does a job
@@ -135,7 +137,8 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // those of [Job.Add].
 //
 // If ctx is the self of a [Transactional] or [Saved] process, Enqueue behaves like Add. If ctx comes from
-// [db.Tx.Context], the job is added once, and only if that transaction commits.
+// [db.Tx.Context], the job is added once, and only if that transaction commits. If the job, step, log entry or keyed
+// request of ctx runs again, an equal job is not added again.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, inSavedTurn(ctx) && usersql.TxOf(ctx) == nil)
 }

@@ -33,6 +33,10 @@ func (c *consumer) placed() *declaration { return c.d }
 // holder of the shard does not wait for run to return, so use Logged.ID to detect a duplicate, and Logged.Cursor
 // to detect a late write.
 //
+// The calls, posts and jobs that run sends with its context take effect once for each entry. When it first sends one
+// without [Once] from a batch of several entries, that fails and cancels the context. The entries are then delivered
+// again, and from then on each batch has one entry.
+//
 // If run returns an error or panics, the batch is halved repeatedly, down to a single entry. That entry blocks
 // only its own key, and is retried with exponential backoff. After 20 attempts it is also listed as a
 // [DeadLetter], until it succeeds. If the error is [Permanent], or the entry keeps crashing nodes, retries stop

@@ -33,7 +33,8 @@ import (
 //     Post returns an error, the turn fails, even if the handler ignores the error.
 //   - With [db.Tx.Context], the post takes effect once, and only if that transaction commits.
 //   - With any other context, including self.Context(), the post is not part of a turn. Post returns when the
-//     message is durable.
+//     message is durable. If the turn, job, step, log entry or keyed request of ctx runs again, the post is not
+//     repeated, and a different one in its place fails with [ErrKeyReused].
 //
 // The receiver runs the message's Cast method, and the message type must be registered with [banyan.RegisterCast].
 // If Cast returns an error or panics, the receiver's turn is rolled back and the post is retried with exponential

@@ -113,8 +113,9 @@ var workMutations = []mutation{
 		name:      "repeat-keeps-old-expiry",
 		caughtBy:  "place/test.TestRetriesRenewTheirReceipts",
 		changes: change("place/activation_once.go",
-			"replay(r, found.Outcome)\n\t\tl.renew(c, found)",
-			`replay(r, found.Outcome)
+			"r.Unchanged()\n\t\t}\n\t\tl.renew(c, found)",
+			`r.Unchanged()
+			}
 			if !BUG {
 				l.renew(c, found)
 			}`),
@@ -156,11 +157,11 @@ var workMutations = []mutation{
 	},
 	{
 		guarantee: 51,
-		name:      "delay-of-callee-is-no-wait",
-		caughtBy:  "place/test.TestWaitingDoesNotMultiplyEffects",
-		changes: change("internal/addlog/addlog.go",
-			"case s.Waits() && len(a.added) > 0:",
-			"case s.Waits() && len(a.added) > 0 && (s.Blocked || !BUG):"),
+		name:      "call-of-job-has-no-identity",
+		caughtBy:  "place/test.TestRetriedWorkSendsOnce",
+		changes: change("place/once.go",
+			"if r := liveRun(ctx); r != nil && !readOnly {",
+			"if r := liveRun(ctx); r != nil && !readOnly && !BUG {"),
 	},
 	{
 		guarantee: 52,

@@ -47,3 +47,21 @@ func AddJob(self *banyan.Self, m Purchase) error {
 	err := receipts.Add(self, Receipt{m.Order}) // commits with the turn
 	return err
 }
+
+type Refund struct {
+	User, Order string
+	Cents       int64
+}
+
+type Credit struct{ Cents int64 }
+
+func (Credit) Call(*Wallet, *banyan.Self) (int64, error) { return 0, nil }
+
+var refunds = place.Jobs("refund", func(ctx context.Context, r Refund) error {
+	if _, err := banyan.Call(ctx, wallets.Of(r.User), Credit{r.Cents}); err != nil {
+		return err
+	}
+	return service.Use[Mailer](ctx).Send(ctx, place.JobID(ctx), Receipt{r.Order})
+})
+
+func AddRefund(self *banyan.Self, r Refund) error { return refunds.Add(self, r) }
