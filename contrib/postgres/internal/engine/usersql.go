@@ -41,8 +41,16 @@ func Rejection(err error) error {
 	if e.Code == protocolViolation { // too few arguments, although its class is that of lost connections
 		return seam.ProgramError(err)
 	}
-	return err
+	return &rejection{err, e.Code}
 }
+
+// rejection has the method by which Banyan tells a deadlock, which is temporary, from a statement that is wrong.
+type rejection struct {
+	error
+	code string
+}
+
+func (r *rejection) SQLState() string { return r.code }
 
 const quotedText = `("(?:[^"\\]|\\.)*"|\x60[^\x60]*\x60)`
 
