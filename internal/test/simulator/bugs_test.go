@@ -119,8 +119,11 @@ var injectedBugs = map[string]injectedBug{
 		"s.Blocked = s.NotNow || s.Full", "s.Blocked = s.NotNow && !BUG || s.Full",
 		having(2, beforeWait(Enqueue)), chargedTwice),
 	"plain-error-leaves-no-doubt": bug("place/job_failure.go",
-		"!result.Setback.Unattempted {", "!result.Setback.Unattempted && !(BUG && result.Setback.Permanent) {",
-		having(1, func(p *plan, op *Op) bool { return op.To == charge && endingIn(Enqueue, Permanent)(p, op) }), wrongDoubt),
+		"if result.State != runExpired &&",
+		"if BUG && result.Setback.Permanent { return store.Unattempted }\nif result.State != runExpired &&",
+		having(1, func(_ *plan, op *Op) bool {
+			return op.To == charge && slices.Equal(op.Outcomes, []Outcome{Temporary, NotNow, Permanent})
+		}), wrongDoubt),
 	"waiting-call-leaves-no-doubt": bug("workflow/entry.go",
 		"reached := !s.unsent", "reached := !BUG && !s.unsent",
 		having(1, func(p *plan, op *Op) bool { return p.isStep(op) && endingIn(Call, NotNow)(p, op) }), booksDiffer),
