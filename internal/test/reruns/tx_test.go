@@ -311,57 +311,45 @@ func TestTxSharesKeysWithCalls(t *testing.T) {
 	})
 }
 
-// Each attempt at a job adds the same work in another way.
+// A job adds the same work in each of three clusters, in another way. Its retry adds nothing.
 func TestTxKeepsIDs(t *testing.T) {
-	runTxWorld(t, 1, func(w *txWorld) {
-		add := func(ctx context.Context) error { return w.note.Enqueue(ctx, "a") }
-		tenTimes := func(f func() error) {
-			for range 10 {
-				w.expect(f(), nil)
+	var first []string
+	for _, way := range []string{"no transaction", "one at a time", "all at once"} {
+		runTxWorld(t, 1, func(w *txWorld) {
+			add := func(ctx context.Context) error { return w.note.Enqueue(ctx, "a") }
+			start := func(ctx context.Context) error { return w.sum.Start(ctx, "run", 0) }
+			perform := func(ctx context.Context, f func(context.Context) error) error {
+				if way == "one at a time" {
+					return w.onlyOnce(ctx, f)
+				}
+				return f(ctx)
 			}
-		}
-		start := func(ctx context.Context) error { return w.sum.Start(ctx, "run", 0) }
-		ways := []func(context.Context){
-			func(ctx context.Context) {
-				tenTimes(func() error { return add(ctx) })
-				w.expect(start(ctx), nil)
-			},
-			func(ctx context.Context) {
-				tenTimes(func() error { return w.onlyOnce(ctx, add) })
-				w.expect(w.onlyOnce(ctx, start), nil)
-			},
-			func(ctx context.Context) {
-				w.tenAtOnce(ctx, func(tx *db.Tx) error { return add(tx.Context()) })
-				w.expect(start(ctx), nil)
-			},
-		}
-		next, done := make(chan func(context.Context)), make(chan bool)
-		w.body = func(ctx context.Context) error {
-			way, ok := <-next
-			if !ok {
+			var attempts atomic.Int32
+			w.body = func(ctx context.Context) error {
+				if way == "all at once" {
+					w.tenAtOnce(ctx, func(tx *db.Tx) error { return add(tx.Context()) })
+				} else {
+					for range 10 {
+						w.expect(perform(ctx, add), nil)
+					}
+				}
+				w.expect(perform(ctx, start), nil)
+				if attempts.Add(1) == 1 {
+					return errDeclined
+				}
 				return nil
 			}
-			way(ctx)
-			done <- true
-			return errDeclined
-		}
-		must(t, w.work.Enqueue(w.ctx, ""))
-		var first []string
-		for _, way := range ways {
-			next <- way
-			<-done
+			must(t, w.work.Enqueue(w.ctx, "", place.Once("same id")))
+			w.c.Pass(10 * time.Second)
 			ids := append(slices.Compact(w.expectRuns("a", 10)), w.expectRuns("step", 1)...)
 			if first == nil {
 				first = ids
 			}
-			if len(ids) != 11 || !slices.Equal(ids, first) {
-				t.Errorf("got the ids %v, want %v", ids, first)
+			if len(ids) != 11 || !slices.Equal(ids, first) || attempts.Load() != 2 {
+				t.Errorf("%s: got the ids %v in %d attempts, want %v in 2", way, ids, attempts.Load(), first)
 			}
-			w.expectSum("run", 0)
-			must(t, w.sum.Of("run").Delete(w.ctx))
-		}
-		close(next)
-	})
+		})
+	}
 }
 
 func TestTxWorkflowCommands(t *testing.T) {

@@ -61,7 +61,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkReads, a.checkQueries, a.checkLogs, a.checkGaps,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
-		a.checkTransactions, a.checkAdded, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
+		a.checkTransactions, a.checkRounds, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
 	} {
 		check()
 	}
@@ -187,7 +187,10 @@ func (a *analysis) checkBranch(t token, turns []*execution) {
 }
 
 // mayRepeat reports whether the manual allows a second cause for a token.
-func (a *analysis) mayRepeat(t token) bool {
+func (a *analysis) mayRepeat(t token) bool { return a.mostCopies(t) > 1 || a.isUncounted(t) }
+
+// isUncounted reports whether the manual sets no limit on the causes of a token.
+func (a *analysis) isUncounted(t token) bool {
 	op := a.plan.op(t)
 	for _, above := range a.plan.lineage(op) {
 		// An occurrence of a repeating reminder takes the token of one that was given up, or merged after a fault.
@@ -198,22 +201,12 @@ func (a *analysis) mayRepeat(t token) bool {
 		if above.Do == Call && !traitsOf(above.To).durable && a.plan.calledByRelay(above) {
 			return true
 		}
-		// Each round of a job that asks to be retried adds work of its own.
-		if above.has(Keyless) && slices.ContainsFunc(a.effectsByOp[above], endsRound) {
-			return true
-		}
-		// A receiver handles a post or a signal as often as it was added, which checkAdded checks.
-		if above.has(Keyless) && above.Do != Enqueue && len(a.effectsByOp[above]) > above.times() {
-			return true
-		}
 		if a.outlivedReceipt(above) {
 			return true
 		}
 	}
 	return a.forsaken(op)
 }
-
-func endsRound(e *effect) bool { return e.by.continues() }
 
 func (a *analysis) hasLetter(op *Op) bool {
 	for _, l := range a.deadLetters {

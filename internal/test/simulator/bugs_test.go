@@ -58,10 +58,10 @@ func endingIn(do Verb, o Outcome) func(*plan, *Op) bool {
 	return func(_ *plan, op *Op) bool { return op.Do == do && slices.Contains(op.Outcomes, o) }
 }
 
-// beforeWait selects the ops with a verb that a job adds without a key, before it returns NotNow.
+// beforeWait selects the ops with a verb that a job performs without a key, before it returns NotNow.
 func beforeWait(do Verb) func(*plan, *Op) bool {
 	return func(p *plan, op *Op) bool {
-		return op.Do == do && op.has(Keyless) && endingIn(Enqueue, NotNow)(p, p.causeOf(op))
+		return op.Do == do && p.isOfWork(op) && !op.keyed() && endingIn(Enqueue, NotNow)(p, p.causeOf(op))
 	}
 }
 
@@ -111,10 +111,27 @@ var injectedBugs = map[string]injectedBug{
 		"case slices.ContainsFunc(w.signals(), mayArrive()):", "case !BUG && slices.ContainsFunc(w.signals(), mayArrive()):",
 		having(1, func(p *plan, op *Op) bool { return op.Do == Signal && p.op(runToken(op.To)).ID == op.ID-1 }), commitLost),
 
+	// Jobs, steps and consumers that run again.
+	"call-of-work-has-no-id": bug("place/work_run.go",
+		"digestOf(r.sends, to, message)", "digestOf(r.sends, to, message, map[bool]string{true: newInstance()}[BUG])",
+		nil, tookEffectTwice),
+	"retry-repeats-post": bug("place/post_sent.go",
+		"if r := liveRun(ctx); r != nil {", "if r := liveRun(ctx); r != nil && !BUG {",
+		nil, tookEffectTwice),
+	"next-round-is-a-repeat": bug("place/work_run.go",
+		"return &workRun{name: name, id: id,", "if BUG { sends = digestOf(id, instance) }; return &workRun{name: name, id: id,",
+		nil, neverHappened),
+	"refusal-is-reopened-after-fallback": bug("place/work_run.go",
+		"r.trail.Keep(refused.id)", "if !BUG { r.trail.Keep(refused.id) }",
+		nil, tookEffectTwice),
+	"entry-has-no-id": bug("place/work_rowless.go",
+		"r.sends = digestOf(r.root, cursor)", "r.sends = digestOf(r.root, cursor, map[bool]string{true: newInstance()}[BUG])",
+		nil, tookEffectTwice),
+	"post-ignores-its-key": bug("place/post_once.go",
+		"case found.Outcome == nil:", "case found.Outcome == nil || BUG:",
+		nil, tookEffectTwice),
+
 	// Waiting, deadlines and doubt.
-	"wait-repeats-posts": bug("internal/addlog/addlog.go",
-		"case s.Waits() && len(a.added) > 0:", "case s.Waits() && len(a.added) > 0 && !BUG:",
-		having(2, beforeWait(Post)), tookEffectTwice),
 	"not-now-begins-new-ids": bug("place/retry.go",
 		"s.Blocked = s.NotNow || s.Full", "s.Blocked = s.NotNow && !BUG || s.Full",
 		having(2, beforeWait(Enqueue)), chargedTwice),

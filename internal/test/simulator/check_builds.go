@@ -20,7 +20,7 @@ func (h *history) onlyBuildsDiffer(from, to Duration) bool {
 func (a *analysis) checkOtherBuilds() {
 	const alarmed = 5*minute + longestBackoff + lasting
 	for _, l := range a.deadLetters {
-		if saysNotUnderstood(l.err) && !saysExpired(l.err) && !a.countsItsWait(l.token, l.err) {
+		if saysNotUnderstood(l.err) && !saysExpired(l.err) {
 			a.report(innocentGivenUp, []string{otherBuild}, "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}
 	}
@@ -32,7 +32,7 @@ func (a *analysis) checkOtherBuilds() {
 		for _, e := range a.byToken[t] {
 			since = min(since, e.period.from)
 			disturbed := !a.onlyBuildsDiffer(since, e.period.to) || touches(a.operations, since, e.period.to)
-			if !isNotUnderstood(e.err) || disturbed || e.mayNotWait || a.deadlineOf(e.op) > 0 {
+			if !isNotUnderstood(e.err) || disturbed || a.deadlineOf(e.op) > 0 {
 				since = never
 			} else if e.period.from-since > alarmed {
 				a.report(missingAlarm, []string{otherBuild}, "%v has not been understood since %v", e, since)

@@ -43,12 +43,12 @@ func (a *analysis) checkDelays() {
 	}
 }
 
-// waitedUntil returns when an effect stopped waiting, given the first execution of its token. If a retry of its sender
-// has added a named job again, that execution belongs to the new job, whose delay is checked separately. The old job
-// has then waited only until something replaced or canceled it.
+// waitedUntil returns when an effect stopped waiting, given the first execution of its token. If another round of its
+// sender has added a named job again, that execution belongs to the new job, whose delay is checked separately. The
+// old job has then waited only until something replaced or canceled it.
 func (a *analysis) waitedUntil(e *effect, first *execution) Duration {
 	until := first.period.from
-	if e.op.Do != Enqueue || !e.op.has(Named) {
+	if e.op.Do != Enqueue || !e.op.has(Named) || !a.mayRepeat(e.token) {
 		return until
 	}
 	addedAgain := false

@@ -73,7 +73,6 @@ func (a *analysis) checkFailure(e *effect) {
 	}
 	full := errors.Is(e.err, place.ErrOutboxFull) && (a.scenario.Limits.PerSender > 0 || a.scenario.Limits.Memory > 0)
 	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || full || a.isBeyondPositions(e.op, e.err)
-	explained = explained || e.hasDiverged()
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
 	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))
 	from := e.period.from

@@ -17,25 +17,20 @@ import (
 // retention returns for how long the calls of stored work are remembered at least.
 func (s *Scenario) retention() Duration { return cmp.Or(Duration(s.Limits.Retention), 7*24*hour) }
 
-// keepsReceipts returns for how long a process remembers the keyed calls of clients and consumers.
+// keepsReceipts returns for how long a process remembers the keyed calls of clients.
 func (s *Scenario) keepsReceipts(address string) Duration {
 	keep, _ := s.setting(declarationOf(address), "KeepReceipts")
 	return cmp.Or(keep.D, 24*hour)
 }
 
-// outlivedReceipt reports whether a keyed op was repeated after its receipt may have expired, by a caller that Banyan
-// does not track: the consumer, or a job that was added a second time.
+// outlivedReceipt reports whether the consumer has repeated an op after its receipt may have expired. A log entry has
+// no row in which Banyan could track that.
 func (a *analysis) outlivedReceipt(op *Op) bool {
 	cause, made := a.plan.causeOf(op), a.effectsByOp[op]
-	if cause == nil || len(made) < 2 {
+	if cause == nil || cause.Do != Append || len(made) < 2 {
 		return false
 	}
-	span := made[len(made)-1].period.to - made[0].period.from
-	if span < a.scenario.keepsReceipts(op.To) {
-		return false
-	}
-	addedAgain := cause.has(Keyless) && a.successes(cause) > cause.times()
-	return cause.Do == Append || addedAgain && span >= a.scenario.retention()
+	return made[len(made)-1].period.to-made[0].period.from >= a.scenario.retention()
 }
 
 // checkRefusals checks that Banyan refuses only what it can no longer do safely, and with the documented errors.
@@ -93,7 +88,7 @@ func (a *analysis) lastMade(refused *effect) Duration {
 	if first := a.firstAttempt(refused.by.op); !a.idle(first, refused.period.from) {
 		made = first
 	}
-	oneCause := !a.mayRepeat(refused.token) && !refused.by.op.has(Keyless)
+	oneCause := !a.mayRepeat(refused.token)
 	for _, e := range a.effectsByOp[refused.op] {
 		if e == refused {
 			break

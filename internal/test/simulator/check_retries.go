@@ -18,7 +18,7 @@ func (a *analysis) checkRetries() {
 		if !slices.Contains([]Verb{Post, Remind, Enqueue, Activity}, op.Do) || a.mayRepeat(t) || len(a.restores) > 0 {
 			continue
 		}
-		if a.plan.detached(op) || op.has(Keyless) || a.scenario.shiftsClocks() { // it may have been added twice
+		if a.plan.detached(op) || a.spareCopies(t) > 0 || a.scenario.shiftsClocks() {
 			continue
 		}
 		limit, limited := a.scenario.setting(op.To, "MaxAttempts")
@@ -50,10 +50,6 @@ func (a *analysis) checkRetries() {
 // checkWait checks the attempt that follows an error which counts as no failure.
 func (a *analysis) checkWait(e, next *execution) {
 	if !e.waits() || e.canceled || next.period.from < e.period.to {
-		return
-	}
-	if e.mayNotWait && !e.continues() {
-		a.checkCountedWait(e, next)
 		return
 	}
 	if next.attempt > e.attempt {
@@ -114,7 +110,7 @@ func (w *world) gaveUpEarly(t token, text string) bool {
 		if permanent || !w.onlyBuildsDiffer(list[0].period.from, e.period.to) {
 			return false
 		}
-		if !e.waits() || e.mayNotWait {
+		if !e.waits() {
 			failures++
 			firstFailure = min(firstFailure, e.period.to)
 		}
@@ -142,7 +138,7 @@ func (w *world) checkGivenUpSteps(r *run) {
 		t := w.plan.attemptToken(step)
 		w.checkExpiry(t, step.Error, now())
 		switch {
-		case saysNotUnderstood(step.Error) && !saysExpired(step.Error) && !w.countsItsWait(t, step.Error):
+		case saysNotUnderstood(step.Error) && !saysExpired(step.Error):
 			w.fail(innocentGivenUp, []string{otherBuild, "run"}, "%s of %v is %s: %s", t, r.ref, step.State, step.Error)
 		case step.State == "blocked" && w.plan.op(t).needsNoOutcome() && !r.controlled && len(w.deaths) == 0 && w.unharmed(0, now()):
 			w.fail(wrongRefusal, w.factsOf(t), "%s needs no outcome, and has parked %v: %s", t, r.ref, step.Error)

@@ -302,7 +302,7 @@ func (a *analysis) checkRepeats() {
 			if first.role != jobRole && first.role != stepRole || first.outcome != Success || first.from != again.from {
 				continue
 			}
-			if !a.unharmed(first.period.from, again.period.from) || a.mayRepeat(t) || len(a.restores) > 0 || first.op.has(Keyless) {
+			if !a.unharmed(first.period.from, again.period.from) || a.mayRepeat(t) || len(a.restores) > 0 {
 				continue
 			}
 			grace := defaultGrace
@@ -331,7 +331,6 @@ func (a *analysis) checkDeadLetters() {
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
 		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed) || a.isStaleReference(l.err)
-		guilty = guilty || a.countsItsWait(l.token, l.err)
 		if !guilty && !a.metStoppedTree(l.err, l.failed) && a.onlyPoison(l.failed-retries, l.failed) {
 			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}

@@ -61,12 +61,9 @@ func (w *world) send(number int, op *Op, t token) *effect {
 	if n == nil {
 		return nil
 	}
-	client := actor{node: n, ctx: n.ctx}
+	client := actor{node: n, ctx: n.ctx, keyPrefix: "key-"}
 	if op.has(Dialed) {
 		client.ctx = w.outsider
-	}
-	if op.has(Once) {
-		client.keyPrefix = "key-"
 	}
 	ctx, cancel := context.WithTimeout(client.ctx, clientTimeout.std())
 	defer cancel()

@@ -23,7 +23,7 @@ type actor struct {
 	// self and state are set only in a handler, for effects that commit with its turn.
 	self  *banyan.Self
 	state state
-	// keyPrefix is not empty if the actor may run again without a cause, and so needs idempotency keys.
+	// keyPrefix begins the idempotency keys of the ops with the flag Once.
 	keyPrefix string
 	// persistent means that it continues after any error.
 	persistent bool
@@ -152,7 +152,6 @@ func (a actor) perform(op *Op, t token) *effect {
 	e.period.to = now()
 	e.reply = reply
 	e.err = err
-	w.noteAddition(e)
 	if err == nil {
 		w.confirm(reply.Execution, byReply)
 	}
@@ -195,15 +194,15 @@ func (a actor) message(e *effect) Message {
 // naturalPrefix begins the idempotency keys that depend only on the data.
 const naturalPrefix = "invoice-"
 
-// key returns the idempotency key of a token. An empty one means none.
-func (a actor) key(t token) banyan.CallOption {
-	if a.keyPrefix == "" || a.node.w.plan.op(t).has(Keyless) {
-		return place.Once("")
-	}
-	if a.node.w.plan.op(t).has(Natural) {
+// key returns the idempotency key of an op. An empty one means none.
+func (a actor) key(op *Op, t token) place.OnceOption {
+	switch {
+	case op.has(Natural):
 		return place.Once(naturalPrefix + string(t))
+	case op.has(Once):
+		return place.Once(a.keyPrefix + string(t))
 	}
-	return place.Once(a.keyPrefix + string(t))
+	return place.Once("")
 }
 
 // nameOf returns the name of a reminder, or of a named post or job.
@@ -233,7 +232,7 @@ func (a actor) cause(e *effect, m Message) (Reply, error) {
 	declaration, key := splitAddress(e.to)
 	switch op.Do {
 	case Call:
-		return b.processes[declaration].call(a.ctx, key, op, m, a.key(e.token))
+		return b.processes[declaration].call(a.ctx, key, op, m, a.key(op, e.token))
 	case Cast:
 		return Reply{}, b.processes[declaration].cast(a.ctx, key, m)
 	case Post:
@@ -252,7 +251,7 @@ func (a actor) cause(e *effect, m Message) (Reply, error) {
 	case Start:
 		return Reply{}, b.workflows[declaration].Start(a.ctx, string(e.token), m)
 	case Signal:
-		return Reply{}, signalOf(op).Send(a.ctx, refOf(op.To), m, a.key(e.token))
+		return Reply{}, signalOf(op).Send(a.ctx, refOf(op.To), m, a.key(op, e.token))
 	case Cancel:
 		return Reply{}, refOf(op.To).Cancel(a.ctx)
 	}
@@ -260,14 +259,18 @@ func (a actor) cause(e *effect, m Message) (Reply, error) {
 }
 
 func (a actor) post(to process, key string, op *Op, m Message) error {
+	opts := postOptions(op, m.Token)
+	if op.keyed() {
+		opts = append(opts, a.key(op, m.Token))
+	}
 	if !op.has(InTx) {
 		if placeInternals.InTurn(a.ctx) != (a.self != nil) {
 			return fmt.Errorf("place.InTurn is wrong for %v", op)
 		}
-		return to.post(a.ctx, key, m, postOptions(op, m.Token)...)
+		return to.post(a.ctx, key, m, opts...)
 	}
 	return a.node.service.DB.Update(a.ctx, func(tx *db.Tx) error {
-		return to.postTx(tx, key, m, postOptions(op, m.Token)...)
+		return to.postTx(tx, key, m, opts...)
 	})
 }
 
@@ -276,8 +279,10 @@ func (a actor) enqueue(job *place.Job[Message], op *Op, m Message) error {
 	switch {
 	case a.self != nil && !op.has(Transacted):
 		return job.Add(a.self, m, opts...)
-	case a.keyPrefix != "" && !op.has(Keyless):
-		return job.EnqueueOnce(a.ctx, a.key(m.Token), m, opts...)
+	case op.has(Natural):
+		return job.Enqueue(a.ctx, m, append(opts, a.key(op, m.Token))...)
+	case op.has(Once):
+		return job.EnqueueOnce(a.ctx, a.key(op, m.Token), m, opts...)
 	}
 	return job.Enqueue(a.ctx, m, opts...)
 }

@@ -93,22 +93,12 @@ func (w *world) nextOutcome(e *execution) Outcome {
 	if operated || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
 		allowed += hiddenDeaths
 	}
-	// The operator's retries and restores start the count again, and each copy of work without a key has its own.
-	if deaths < allowed*(w.copiesOf(e)+len(w.lettersOf(e.token))+len(w.restores)+w.retries) {
+	// The operator's retries and restores start the count again, and each copy of the work has its own.
+	if deaths < allowed*(w.mostCopies(e.token)+w.spareCopies(e.token)+len(w.lettersOf(e.token))+len(w.restores)+w.retries) {
 		return Death
 	}
 	w.fail(killsForEver, w.factsOf(e.token), "%s has killed %d nodes, and runs again", e.token, deaths)
 	return Success
-}
-
-// copiesOf returns how often the work of an execution may have been added. mu must be held.
-func (w *world) copiesOf(e *execution) (copies int) {
-	for _, added := range w.effects {
-		if added.token == e.token && e.op.has(Keyless) {
-			copies++
-		}
-	}
-	return max(copies, 1)
 }
 
 // The kinds of evidence that a turn has committed.

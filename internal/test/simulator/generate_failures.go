@@ -16,31 +16,59 @@ import (
 // fewPositions is enough for all but a fan-out.
 const fewPositions = 16
 
-// keyedCalls returns the body of code that runs at least once.
-func (g *generator) keyedCalls(depth int) (ops []*Op) {
+// workBody returns a short body for a job, a step or the consumer.
+func (g *generator) workBody(depth int) (ops []*Op) {
 	if depth > maxDepth {
 		return nil
 	}
 	for range pick(g, 1, 1, 2) {
-		if op := g.op(pick(g, Call, Call, Call, Call, Signal), site{depth: max(depth, maxDepth-1), job: true}); op != nil {
+		verb := pick(g, Call, Call, Call, Call, Post, Post, Enqueue, Signal, Start)
+		if op := g.op(verb, site{depth: max(depth, maxDepth-1), job: true}); op != nil {
 			ops = append(ops, op)
 		}
 	}
 	return ops
 }
 
-// billing returns the body of a job that adds jobs in each attempt, and then makes calls that may fail.
+// billing returns the body of a job that adds jobs, and then makes calls that may fail.
 func (g *generator) billing(depth int) []*Op {
 	added := g.newOp(Enqueue)
 	added.To = mail
-	added.Flags = []Flag{Keyless}
-	calls := g.keyedCalls(depth)
-	endless := func(op *Op) bool { return op.has(Always) } // each attempt would add all of them again
-	if g.scenario.Limits.Positions > 0 && g.costly["fan-out"] > 0 && !slices.ContainsFunc(calls, endless) && g.oneIn(2) {
+	calls := g.workBody(depth)
+	if g.scenario.Limits.Positions > 0 && g.costly["fan-out"] > 0 && g.oneIn(2) {
 		g.costly["fan-out"]--
 		added.Times = fewPositions + 2
 	}
 	return append([]*Op{added}, calls...)
+}
+
+// addKeys gives an idempotency key to a part of the posts of clients, and of what jobs, steps and the consumer send.
+func (g *generator) addKeys() {
+	p := newPlan(g.scenario)
+	for op := range g.scenario.ops() {
+		if op.Do == Post && !mayHaveKey(op) {
+			continue
+		}
+		cause := p.causeOf(op)
+		if cause == nil && op.Do == Post && g.sometimes("keyed posts", 2) {
+			op.Flags = append(op.Flags, Once)
+		}
+		if !p.isOfWork(op) || op.Do == Start || op.Times > 1 {
+			continue
+		}
+		// Without keys, hundreds of rounds would each start the whole body again.
+		endless := cause.Do == Enqueue && cause.has(Always) && cause.Outcomes[len(cause.Outcomes)-1] == Progress
+		if endless || g.sometimes("keyed work", 3) {
+			op.Flags = append(op.Flags, pick(g, Once, Once, Natural))
+		}
+	}
+}
+
+// mayHaveKey is false for a post whose handler may fail after it has sent something. Each stored copy of a post with a key
+// is work of its own, and would send that again.
+func mayHaveKey(post *Op) bool {
+	fails := func(op *Op) bool { return len(op.Outcomes) > 0 }
+	return len(post.Body) == 0 || !slices.ContainsFunc(slices.Collect(post.all()), fails)
 }
 
 // addChains decides what the scripted errors wrap, and what stored work does with the errors of its calls.

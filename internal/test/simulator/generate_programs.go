@@ -19,7 +19,7 @@ type site struct {
 	process string
 	// bound means that effects can commit with a turn. inHandler means that there is a self.
 	bound, inHandler bool
-	// job means that the code runs at least once, so that it needs idempotency keys.
+	// job means that the code is a job, a step or the consumer.
 	job bool
 }
 
@@ -57,7 +57,7 @@ func (g *generator) body(at site) (ops []*Op) {
 	verbs := []Verb{Call, Call}
 	switch {
 	case at.job:
-		verbs = append(verbs, Enqueue, Start, Signal)
+		verbs = append(verbs, Post, Enqueue, Start, Signal)
 	case at.bound:
 		verbs = append(verbs, Post, Post, Cast, Enqueue, Enqueue, Erase, Revoke, Start, Signal, Cancel)
 	case traitsOf(at.process).durable:
@@ -180,7 +180,6 @@ func (g *generator) call(op *Op, at site) *Op {
 	case op.has(Deferred):
 		g.outcomes(op, 6, Refusal)
 	case at.job:
-		g.flag(op, Natural, 3)
 		g.outcomes(op, 2, Refusal, Temporary, Progress, Progress, Permanent, Panic)
 	case callee.durable:
 		g.outcomes(op, 6, Refusal, Refusal, Temporary, Progress, Permanent, Panic)
@@ -193,7 +192,7 @@ func (g *generator) call(op *Op, at site) *Op {
 	}
 	// Only a refusal that is stored can be built on.
 	stored := callee.durable && !op.has(ReadOnly) && !op.has(Idempotent)
-	if stored && at.process != "" && slices.Contains(op.Outcomes, Refusal) {
+	if stored && !at.client() && slices.Contains(op.Outcomes, Refusal) {
 		at.depth++
 		op.Else = g.body(at)
 	}
@@ -223,7 +222,7 @@ func (g *generator) message(op *Op, at site) *Op {
 		g.outcomes(op, 10, Refusal, Panic)
 		return op
 	}
-	if at.client() {
+	if at.process == "" {
 		g.flag(op, InTx, 3)
 	}
 	g.schedule(op, at.bound)
@@ -305,9 +304,6 @@ func (g *generator) job(op *Op, at site) {
 		g.limitToExisting(answer, at.process)
 		op.Body = append(op.Body, answer)
 	}
-	if at.job {
-		g.flag(op, Keyless, 2)
-	}
 	g.schedule(op, true)
 	g.flag(op, Urgent, 4)
 	g.workDuration(op)
@@ -318,7 +314,7 @@ func (g *generator) job(op *Op, at site) {
 // entry describes what the consumer does with an entry.
 func (g *generator) entry(op *Op, at site) {
 	if g.sometimes("calling consumer", 2) {
-		op.Body = g.keyedCalls(at.depth + 1)
+		op.Body = g.workBody(at.depth + 1)
 	}
 	g.outcomes(op, 5, Refusal, Unmarked, Temporary, Progress, Permanent, Panic)
 	g.flag(op, Located, 2)
@@ -476,7 +472,7 @@ func (g *generator) activity(op *Op, depth int) {
 		return
 	}
 	if g.sometimes("calling steps", 3) {
-		op.Body = g.keyedCalls(depth + 1)
+		op.Body = g.workBody(depth + 1)
 	} else {
 		g.workDuration(op)
 	}

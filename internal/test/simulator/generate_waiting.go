@@ -146,34 +146,31 @@ func (g *generator) varyDelays() {
 	}
 }
 
-// addWorkBeforeWaits lets jobs and steps begin with work that has no key, and then wait.
+// addWorkBeforeWaits lets jobs and steps begin with other work, and then wait or continue.
 func (g *generator) addWorkBeforeWaits() {
-	endless := func(op *Op) bool { return op.has(Always) } // each failure would add the work again
 	for _, op := range slices.Collect(g.scenario.ops()) {
 		if op.Do != Enqueue && op.Do != Activity || op.Times > 1 || !g.sometimes("work before waits", 3) {
 			continue
 		}
-		if slices.ContainsFunc(slices.Collect(op.all()), endless) {
-			continue
-		}
 		for range pick(g, 1, 1, 2) {
-			op.Body = slices.Insert(op.Body, 0, g.keylessWork())
+			op.Body = slices.Insert(op.Body, 0, g.leafWork())
 		}
 		if g.oneIn(2) {
-			op.Outcomes = append(g.waits(NotNow, NotNow, Offline), op.Outcomes...)
+			op.Outcomes = append(g.waits(NotNow, NotNow, Offline, Progress), op.Outcomes...)
 		}
 	}
 }
 
-func (g *generator) keylessWork() *Op {
-	op := g.newOp(pick(g, Post, Post, Enqueue, Signal))
-	op.Flags = []Flag{Keyless}
+func (g *generator) leafWork() *Op {
+	op := g.newOp(pick(g, Call, Post, Post, Enqueue, Signal))
 	switch {
 	case op.Do == Signal && len(g.runs) > 0:
 		op.To = fmt.Sprint(order, "/", pick(g, g.runs...).ID)
 		op.Value = g.random.IntN(names)
 	case op.Do == Enqueue:
 		op.To = mail
+	case op.Do == Call:
+		op.To = g.callee(site{}, func(t traits) bool { return t.posts })
 	default:
 		op.Do = Post
 		op.To = g.callee(site{}, func(t traits) bool { return t.posts })

@@ -139,9 +139,6 @@ type execution struct {
 	contextEnded bool
 	deadline     Duration // of the context of a job or a step
 	meaning               // of err
-	// mayNotWait means that it may have had an effect after which a wait counts as a failure. transacted means that it
-	// has added work without a key in a transaction, which is such an effect.
-	mayNotWait, transacted bool
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
 

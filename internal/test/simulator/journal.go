@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/banyan-go/banyan/place"
 )
@@ -97,12 +98,15 @@ func (n *node) consumeEntry(ctx context.Context, entry entry) error {
 	}
 	err = sleepFor(ctx, e.op.Takes)
 	if err == nil {
-		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: naturalPrefix}.performAll(e.op.Body, e.token)
+		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: entry.id}.performAll(e.op.Body, e.token)
 	}
 	if err == nil {
 		err = n.conclude(ctx, e)
 	}
-	w.locked(func() { e.contextEnded = ctx.Err() != nil })
+	w.locked(func() {
+		e.contextEnded = ctx.Err() != nil
+		e.canceled = err != nil && isSplit(context.Cause(ctx))
+	})
 	w.finish(e, err)
 	if err != nil {
 		return err
@@ -118,6 +122,11 @@ func (n *node) consumeEntry(ctx context.Context, entry entry) error {
 		w.fail(wrongEntry, w.restoreFacts(), "%+v had the cursor %q before", entry, cursor)
 	}
 	return nil
+}
+
+// isSplit reports whether a batch was canceled because the consumer has sent something without a key.
+func isSplit(cause error) bool {
+	return cause != nil && strings.Contains(cause.Error(), "delivered again, one at a time")
 }
 
 // checkConsumerNotPaused is called when a batch begins. mu must be held.

@@ -170,6 +170,12 @@ func (p *plan) causeOf(op *Op) *Op {
 	return parent
 }
 
+// isOfWork reports whether a job, a step or the consumer performs an op.
+func (p *plan) isOfWork(op *Op) bool {
+	cause := p.causeOf(op)
+	return cause != nil && cause.Undo != op && op.Do != Answer && slices.Contains([]Verb{Enqueue, Activity, Append}, cause.Do)
+}
+
 func (p *plan) calledByRelay(op *Op) bool {
 	cause := p.causeOf(op)
 	return cause != nil && cause.Do == Call && declarationOf(cause.To) == relay && declarationOf(op.To) != relay

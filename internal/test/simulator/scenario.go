@@ -168,12 +168,11 @@ type Flag string
 
 // The flags.
 const (
-	Once       Flag = "once"       // the client has an idempotency key, and retries through other nodes
+	Once       Flag = "once"       // it has an idempotency key; a client then retries through other nodes
 	Dialed     Flag = "dialed"     // the client is not a member of the cluster
 	ByRef      Flag = "by-ref"     // the caller resolves the destination first
 	Routed     Flag = "routed"     // likewise, and calls through a router
 	Gathered   Flag = "gathered"   // likewise, with CallAll
-	Keyless    Flag = "keyless"    // a job or a step adds it without a key, and so again after each failure
 	Stateful   Flag = "stateful"   // the message depends on the caller's state
 	Deferred   Flag = "deferred"   // the body runs in self.Go, which gives the reply
 	ReadOnly   Flag = "read-only"  // the turn changes nothing
@@ -195,7 +194,7 @@ const (
 	Revised    Flag = "revised"   // the step is only in builds that are Revised
 	Caught     Flag = "caught"    // the workflow function continues after the error of the step
 	Novel      Flag = "novel"     // builds of the Original shape neither send nor know the message
-	Natural    Flag = "natural"   // the idempotency key does not contain the id of the job or step
+	Natural    Flag = "natural"   // it has an idempotency key that does not contain the id of the job or step
 	PassedOn   Flag = "passed-on" // the caller returns even a refusal, until the operator fixes the program
 	Declared   Flag = "declared"  // the error wraps one of service.Error
 	Network    Flag = "network"   // the error wraps that of a connection
@@ -275,6 +274,8 @@ func (o *Op) hasUndoFunc() bool { return o.Undo != nil && o.Undo.Do == Activity 
 
 // needsNoOutcome reports whether a step may end in doubt, because its undo reverses whatever has happened.
 func (o *Op) needsNoOutcome() bool { return o.Do == Activity && o.hasUndoFunc() }
+
+func (o *Op) keyed() bool { return o.has(Once) || o.has(Natural) }
 
 func (o *Op) times() int { return max(o.Times, 1) }
 

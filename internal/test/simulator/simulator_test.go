@@ -17,7 +17,7 @@ import (
 const fixedSeeds = 4
 
 // engineSeeds together have every fault of the engine, and both kinds of restore.
-var engineSeeds = []uint64{61, 68, 257}
+var engineSeeds = []uint64{117, 461, 468}
 
 // TestSeeds checks all oracles on the first seeds, which use the built-in database.
 func TestSeeds(t *testing.T) {

@@ -55,15 +55,15 @@ func (a actor) transact(e *effect, m Message) error {
 		}
 		return n.commits.Put(tx, e.id, runs)
 	})
-	if e.awaitsReceiver(a.keyPrefix != "") && now()-e.period.from >= stall {
+	if e.awaitsReceiver() && now()-e.period.from >= stall {
 		n.w.locked(func() { n.w.noises = append(n.w.noises, &period{e.period.from, now(), "awaited post"}) })
 	}
 	return err
 }
 
 // awaitsReceiver reports whether Update waits until the work has been handled, which a pause can prevent.
-func (e *effect) awaitsReceiver(keyed bool) bool {
-	return !e.bound && e.op.Do != Post && (e.op.Do != Enqueue || keyed || e.op.has(Named))
+func (e *effect) awaitsReceiver() bool {
+	return !e.bound && e.op.Do != Post && (e.op.Do != Enqueue || e.op.keyed() || e.op.has(Named))
 }
 
 // overwrite commits a row on another goroutine, as a concurrent request would.
@@ -90,7 +90,7 @@ func (o operator) readCommits(s *snapshot) error {
 }
 
 // checkTransactions checks that no work comes from a transaction that has not committed. checkEffects and checkRuns
-// check that the work of the others happens, and checkOnce and checkAdded that it happens once.
+// check that the work of the others happens, and checkOnce and checkRounds that it happens once.
 func (a *analysis) checkTransactions() {
 	for _, e := range a.effects {
 		if !e.op.has(Transacted) || e.period.to >= a.final.began || a.final.commits[e.id] {

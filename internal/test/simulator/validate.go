@@ -21,7 +21,7 @@ var (
 	allOutcomes = []Outcome{Success, Temporary, Progress, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone,
 		NotNow, Offline}
 	allMarks = []Outcome{Temporary, Progress, Permanent, NotNow}
-	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
+	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
 		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, Expiring, Transacted, Contended, RolledBack,
 		Stoppable, Counted}
@@ -102,7 +102,7 @@ func (o *Op) bodyVerbs() []Verb {
 	case Enqueue:
 		return jobVerbs
 	case Activity, Append:
-		return []Verb{Call, Post, Enqueue, Signal}
+		return []Verb{Call, Post, Enqueue, Start, Signal}
 	case Start, Child, Branch, Continue, Cleanup:
 		return flowVerbs
 	case Parallel:
