@@ -190,6 +190,6 @@ func (s *sentRows) end(err error) {
 		s.run.builtOn(s.to)
 	}
 	if err == nil && s.byPosition != nil {
-		s.run.log.Sent(s.series, s.byPosition.Digest)
+		s.run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})
 	}
 }

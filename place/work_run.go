@@ -229,9 +229,21 @@ func (r *workRun) callEnded(n *nestedCall, end callEnd) {
 	case end.mayHaveChanged():
 		r.build(n.to)
 		if answered {
-			r.log.Sent(n.prefix, n.digest)
+			r.noteSent(n.prefix, n.fingerprint)
 		}
 	}
+}
+
+// noteSent adds a message that has taken effect to the log of the work.
+func (r *workRun) noteSent(series string, f fingerprint) {
+	if r.log == nil {
+		return
+	}
+	var paths []byte
+	for rest := parseDetail(f.detail).columns; rest != ""; rest = rest[columnSize:] {
+		paths = append(paths, rest[:pathSize]...)
+	}
+	r.log.Sent(series, string(paths), f.digest)
 }
 
 // noteUnchanged is called with mu held.

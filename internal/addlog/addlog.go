@@ -23,11 +23,14 @@ const (
 	version   = 1
 	sortSize  = 4
 	entrySize = sortSize + 8
+	// shapeSize is the end of a sent entry, which is a hash of the fields that its message has.
+	shapeSize = 2
 )
 
 type (
-	entry    [entrySize]byte
-	sortHash [sortSize]byte
+	entry     [entrySize]byte
+	sortHash  [sortSize]byte
+	shapeHash [shapeSize]byte
 )
 
 var markAdded, markSent, markEnd = entry{entrySize - 1: 1}, entry{entrySize - 1: 2}, entry{entrySize - 1: 3}
@@ -41,6 +44,8 @@ func entryOf(sort, id string) (e entry) {
 }
 
 func (e entry) sort() sortHash { return sortHash(e[:sortSize]) }
+
+func (e entry) shape() shapeHash { return shapeHash(e[entrySize-shapeSize:]) }
 
 // log is a decoded log.
 type log struct {
@@ -113,7 +118,8 @@ type Attempt struct {
 	earlierAdded []entry
 	// These have the stored entries that this attempt has not repeated.
 	foreign, unsent counts
-	repeated        map[entry]bool // the sent entries that it has
+	repeated        map[entry]bool                     // the sent entries that it has
+	byShape         map[sortHash]map[shapeHash][]entry // the stored sent entries; nil until a message is not among them
 
 	sentNew        bool
 	repeatAfterNew bool
@@ -158,22 +164,49 @@ func (a *Attempt) Forget(sort string) {
 	maps.DeleteFunc(a.foreign, func(e entry, _ int) bool { return e.sort() == hash })
 }
 
-// Sent records a message of a series that has taken effect, now or in an earlier attempt. a may be nil.
-func (a *Attempt) Sent(series, digest string) {
-	if a == nil {
-		return
-	}
+// Sent records a message of a series that has taken effect, now or in an earlier attempt. shape names its fields.
+func (a *Attempt) Sent(series, shape, digest string) {
 	e := entryOf(series, digest)
+	ofShape := sha256.Sum256([]byte(shape))
+	copy(e[entrySize-shapeSize:], ofShape[:])
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch {
-	case a.unsent.take(e):
-		a.repeated[e] = true
+	switch earlier, repeats := a.takeUnsent(e); {
+	case repeats:
+		a.repeated[earlier] = true
 		a.repeatAfterNew = a.repeatAfterNew || a.sentNew
 	case len(a.log.sent) < MaxEntries:
 		a.sentNew = true
 		a.log.sent = append(a.log.sent, e)
 	}
+}
+
+// takeUnsent returns the stored entry that a message repeats. The digests of a build whose messages have other fields
+// cannot be compared, so any of its entries in the series counts. With mu held.
+func (a *Attempt) takeUnsent(e entry) (_ entry, ok bool) {
+	if a.unsent.take(e) {
+		return e, true
+	}
+	if a.byShape == nil && len(a.unsent) > 0 {
+		a.byShape = map[sortHash]map[shapeHash][]entry{}
+		for _, sent := range a.log.sent {
+			if a.byShape[sent.sort()] == nil {
+				a.byShape[sent.sort()] = map[shapeHash][]entry{}
+			}
+			a.byShape[sent.sort()][sent.shape()] = append(a.byShape[sent.sort()][sent.shape()], sent)
+		}
+	}
+	shapes := a.byShape[e.sort()]
+	for shape := range shapes {
+		for shape != e.shape() && len(shapes[shape]) > 0 {
+			other := shapes[shape][0]
+			shapes[shape] = shapes[shape][1:]
+			if a.unsent.take(other) {
+				return other, true
+			}
+		}
+	}
+	return entry{}, false
 }
 
 // Resumed is called when the attempt has succeeded. It reports whether the attempt has left out messages of an earlier

@@ -21,13 +21,14 @@ var (
 	poll    = retry.Setback{After: time.Second, Asked: true}
 )
 
-// attempt sends messages such as "a1", whose sort is their letter. It returns those that were not skipped.
+// attempt sends messages such as "a1", whose sort is their letter. Another build appends "+". It returns those that were
+// not skipped.
 func attempt(stored []byte, messages string) (a *Attempt, sent []string) {
 	a = Resume(stored)
 	for m := range strings.FieldsSeq(messages) {
 		_ = a.Add(m[:1], m, func() error { // it returns nil
 			sent = append(sent, m)
-			a.Sent(m[:1], m)
+			a.Sent(m[:1], m[len(strings.TrimRight(m, "+")):], m)
 			return nil
 		})
 	}
@@ -84,7 +85,9 @@ func TestResumed(t *testing.T) {
 		{"a1 b1 z1", "z1", false},          // it finds its items done
 		{"z1 a1 b1", "z1 c1", false},
 		{"a1 a2", "a2 a3", false},
+		{"a1 a2 b1", "a1+ a2+ b1", false}, // a deploy has added a field
 		{"a1 a1 a1", "a1", true},
+		{"a1 a1 a1", "a1+", true},
 		{"a1 z1 b1 z1", "c1 z1 d1 z1", true}, // a cursor, and a counter
 	} {
 		if a, _ := attempt(logOf(nil, c.first), c.retry); a.Resumed() != c.want {
@@ -104,6 +107,7 @@ func TestWaitThatMultipliesIsAFailure(t *testing.T) {
 		{"a1", wait, true},
 		{"a1 a2", wait, true},
 		{"b1", wait, true},
+		{"a1+", wait, true},
 		{"a2", wait, false},
 		{"a2", full, true},
 	} {
