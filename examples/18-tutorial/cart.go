@@ -36,9 +36,6 @@ func (m AddItem) Call(c *Cart, _ *banyan.Self) (Contents, error) {
 // ListItems asks for all items.
 type ListItems struct{}
 
-// Idempotent lets Banyan resend the message when a node is lost.
-func (ListItems) Idempotent() bool { return true }
-
 // ReadOnly promises that Call does not change the cart, so the state is not encoded.
 func (ListItems) ReadOnly() bool { return true }
 
