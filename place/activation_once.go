@@ -275,7 +275,8 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		found, err = l.findElsewhere(c, found)
 		c.moved = c.position() != position
 		if err == nil && c.moved {
-			if waits, err = l.waitForFirst(c, r); waits {
+			waits, err = l.waitForFirst(c, r)
+			if waits {
 				return found, true, nil
 			}
 		}

@@ -118,8 +118,8 @@ type series struct {
 	// first is the digest of the first message, and equals counts the later ones by theirs. Digests ignore times.
 	first  string
 	equals map[string]int
-	// vacant has the positions of calls that got no outcome, or have changed nothing. The same message takes its position
-	// again, so the positions do not depend on how often the work has retried or polled.
+	// vacant has the positions of calls that got no outcome, or have changed nothing. The same message takes its
+	// position again, so the positions do not depend on how often the work has retried or polled.
 	vacant map[string]position
 	// listed has the digests of the calls in workRun.unchanged.
 	listed map[string]bool
@@ -155,7 +155,8 @@ func (u *callNumbers) begin(n *nestedCall, prefix string) error {
 	} else {
 		at = s.next(n.digest)
 	}
-	n.prefix, n.series, n.number, n.id = prefix, s, at.number, callID(prefix, at.number)
+	n.prefix, n.series = prefix, s
+	n.number, n.id = at.number, callID(prefix, at.number)
 	if n.digest != "" {
 		n.rank = at.rank
 	}

@@ -67,7 +67,8 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 				return err
 			}
 			sends.Store(true)
-			if batch, err = k.decodeAll(ctx, r, entries); err != nil { // run may have changed it
+			batch, err = k.decodeAll(ctx, r, entries) // run may have changed it
+			if err != nil {
 				return err
 			}
 		}

@@ -90,7 +90,8 @@ func postWithKey(ctx context.Context, to target, item store.Item, message reflec
 	case inSavedTurn(ctx):
 		err = errTurnKilled
 	default:
-		if err = o.applyTo(&row.item, to.p.clock); err == nil {
+		err = o.applyTo(&row.item, to.p.clock)
+		if err == nil {
 			err = to.p.commitPost(ctx, to, row.item, nil)
 		}
 	}

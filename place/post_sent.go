@@ -14,9 +14,9 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Work that runs again repeats its transactions, and the posts that are not part of a turn. Each post or job commits with
-// a store.Sent, and a repeat that finds that row stores nothing. So there is never a second copy, however long the first
-// takes to arrive.
+// Work that runs again repeats its transactions, and the posts that are not part of a turn. Each post or job commits
+// with a store.Sent, and a repeat that finds that row stores nothing. So there is never a second copy, however long the
+// first takes to arrive.
 //
 // Each has two rows. The id of the first depends on the message, because goroutines post in any order. The id of the
 // second depends on its position in its series. That recognizes a message with the fields of another build, and refuses

@@ -106,7 +106,8 @@ func (internals) RestoreAccepted(self *banyan.Self) (bool, error) {
 	return accepted, nil
 }
 
-// InStoredWork reports whether a job, step, log entry, post or reminder has caused the code of ctx, so that a restore repeats it.
+// InStoredWork reports whether a job, step, log entry, post or reminder has caused the code of ctx, so that a restore
+// repeats it.
 func (internals) InStoredWork(ctx context.Context) bool {
 	c, _ := turn.CauseOf(ctx).(*cause)
 	r := runOf(ctx)

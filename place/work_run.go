@@ -42,8 +42,8 @@ type workRun struct {
 
 	mu      sync.Mutex // taken before those of trail and log
 	numbers callNumbers
-	// These are the calls that have had no effect, and on whose outcomes nothing has been built yet. Any effect builds on
-	// a refusal. Only one at the same receiver builds on a reply, which is usually that of a read.
+	// These are the calls that have had no effect, and on whose outcomes nothing has been built yet. Any effect builds
+	// on a refusal. Only one at the same receiver builds on a reply, which is usually that of a read.
 	unchanged map[string][]*nestedCall // by receiver
 	refusals  []refusedCall
 	// builtUpon has the refusals on which this run has built.

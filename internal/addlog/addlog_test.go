@@ -21,8 +21,8 @@ var (
 	poll    = retry.Setback{After: time.Second, Asked: true}
 )
 
-// attempt sends messages such as "a1", whose sort is their letter. Another build appends "+". It returns those that were
-// not skipped.
+// attempt sends messages such as "a1", whose sort is their letter. Another build appends "+". It returns those that
+// were not skipped.
 func attempt(stored []byte, messages string) (a *Attempt, sent []string) {
 	a = Resume(stored)
 	for m := range strings.FieldsSeq(messages) {

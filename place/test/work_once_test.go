@@ -249,7 +249,8 @@ func TestWorkPollsWithAnUnmarkedRead(t *testing.T) {
 					to, count.Via = via, w.key
 				}
 				n, err := banyan.Call(ctx, baskets.Of(to), count)
-				if err = errors.Join(err, addItem(ctx, w.key, "asked")); err != nil {
+				err = errors.Join(err, addItem(ctx, w.key, "asked"))
+				if err != nil {
 					return err
 				}
 				if n < 2 {

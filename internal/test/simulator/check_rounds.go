@@ -5,8 +5,8 @@ package simulator
 import "slices"
 
 // What a job, a step or the consumer sends takes effect once in each round, however often the work runs. Only a job has
-// more than one round: each ends with place.Continue. checkOnce checks the tokens of a single round, and this file counts
-// the others.
+// more than one round: each ends with place.Continue. checkOnce checks the tokens of a single round, and this file
+// counts the others.
 
 // mostCopies returns how often a token may take effect: once, and once more for each round that a job above it may have
 // ended. A key names the same message in all rounds of a job. mu must be held.

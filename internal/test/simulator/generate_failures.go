@@ -64,8 +64,8 @@ func (g *generator) addKeys() {
 	}
 }
 
-// mayHaveKey is false for a post whose handler may fail after it has sent something. Each stored copy of a post with a key
-// is work of its own, and would send that again.
+// mayHaveKey is false for a post whose handler may fail after it has sent something. Each stored copy of a post with a
+// key is work of its own, and would send that again.
 func mayHaveKey(post *Op) bool {
 	fails := func(op *Op) bool { return len(op.Outcomes) > 0 }
 	return len(post.Body) == 0 || !slices.ContainsFunc(slices.Collect(post.all()), fails)
