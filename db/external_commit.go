@@ -34,6 +34,8 @@ type sessionPool struct {
 	last serverSession // as of the last commit that was acknowledged
 	// spent has the sessions that were replaced. Their field used is zero until they have ceased to be the witness.
 	spent []serverSession
+	// adopted has the witnesses of other nodes by their sessions: see external_peers.go.
+	adopted map[uint64]adoption
 	// busy limits the commits under way, and with them the number of sessions.
 	busy chan struct{}
 }
@@ -90,14 +92,15 @@ func (p *sessionPool) takeObsolete(now time.Time) (ids []uint64) {
 func (p *sessionPool) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.idle, p.last = nil, serverSession{}
+	p.idle, p.last, p.adopted = nil, serverSession{}, nil
 }
 
-func (p *sessionPool) committed(s *serverSession) {
+func (p *sessionPool) committed(s *serverSession, peers []external.Witness) {
 	s.applied, s.used = s.seq, time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.last = *s
+	p.confirm(peers)
 }
 
 func (p *sessionPool) witnessFor(s *serverSession) external.Witness {
@@ -237,6 +240,7 @@ func (s *server) send(ctx context.Context, c *external.Commit, barred func() boo
 		c.Session = session.id
 		c.Seq = session.seq
 		c.Applied = session.applied
+		c.Peers = s.sessions.peers() // first, or their confirmation could come between the two
 		c.Witness = s.sessions.witnessFor(session)
 		if barred() { // the witness is gone by now, so the server would accept it
 			return external.Outcome{}, s.historyLost()
@@ -249,7 +253,7 @@ func (s *server) send(ctx context.Context, c *external.Commit, barred func() boo
 			s.leases.historyLost()
 			return out, s.historyLost()
 		case out.Verdict == external.Committed:
-			s.sessions.committed(session)
+			s.sessions.committed(session, c.Peers)
 		case errors.Is(err, external.ErrRefused):
 			if _, own := errors.AsType[*external.StatementError](err); !own {
 				err = s.failure(err)

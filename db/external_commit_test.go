@@ -25,7 +25,7 @@ func TestServerSessionsStayBounded(t *testing.T) {
 			t.Fatalf("commit %d: the witness was deleted", i)
 		}
 		s.seq++
-		p.committed(s)
+		p.committed(s, nil)
 		p.put(s)
 		updates[s.id]++
 		if updates[s.id] > sessionCommits || len(updates) > 2*perSecond*int(witnessTime/time.Second)/sessionCommits {

@@ -42,6 +42,7 @@ type serverLeases struct {
 	stale   chan struct{} // the names or lives may have changed; likewise
 	news    chan struct{} // this node has changed them; likewise
 	moved   chan struct{} // the life has been extended or replaced; likewise
+	adopted chan struct{} // a witness has been adopted; likewise
 	loading chan struct{} // has room for the one load that runs
 
 	// These are used by keep only.
@@ -88,7 +89,7 @@ func (h *heldLife) extend(now, until time.Duration) bool {
 
 func newServerLeases(s *server, tolerated time.Duration) *serverLeases {
 	l := &serverLeases{s: s, every: min(tolerated/5, time.Second), beat: make(chan struct{}, 1), stale: make(chan struct{}, 1),
-		news: make(chan struct{}, 1), moved: make(chan struct{}, 1), loading: make(chan struct{}, 1)}
+		news: make(chan struct{}, 1), moved: make(chan struct{}, 1), adopted: make(chan struct{}, 1), loading: make(chan struct{}, 1)}
 	l.held = tolerated + l.every + reconnectEvery
 	l.ttl = l.held + tolerated/10
 	l.ctx, l.cancel = context.WithCancel(context.Background())
@@ -116,6 +117,7 @@ func (l *serverLeases) start(ctx context.Context) error {
 	l.work.Go(l.follow)
 	l.work.Go(l.announce)
 	l.work.Go(l.forgetSessions)
+	l.work.Go(l.confirmAdopted)
 	if _, _, err := l.Wait(ctx); err != nil {
 		return errors.Join(err, l.trouble())
 	}

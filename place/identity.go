@@ -24,8 +24,9 @@ import (
 // work that is added again by a rerun, a retried dead letter or a restored cluster must get the same ones.
 //
 //	added by                               the id derives from
-//	a turn                                 its cause, the type and name of the work, and its position among those
-//	a job, or a turn outside its commit    the job or cause, the work's name or content, and its position among equals
+//	a turn, if it is a post                its cause, the receiver, type and name, and its position among those
+//	a turn, if it is a job                 its cause, the job's type, its name or argument, and its position among equals
+//	other work, or a turn's goroutine      that work, the name or content of what it adds, and its position among equals
 //	the result of a job                    the id of the job
 //	a client, a cast or a constructor      nothing: no rerun is known to repeat it
 //
@@ -34,7 +35,7 @@ import (
 // lineage is what a cause passes on to the work that its turn adds, and to the calls that it makes.
 type lineage struct {
 	// origin stands in for the id of the cause, or is "". The id of a reminder's turn has its time, which may differ
-	// after a restore. An idempotency key may be used for another message once its receipt is gone.
+	// after a restore. That of a nested call may depend on the build.
 	origin string
 	// instance tells apart causes that have one id, and yet must each take effect: the posts of an idempotency key that
 	// was used again after it had expired, or of a job that has run twice. Receipts count only within an instance. It
@@ -107,9 +108,10 @@ func (p *positions) unused() bool {
 	return len(p.count) == 0
 }
 
-// root is what the ids of a cause's work derive from.
+// root is what the ids of a cause's work derive from. It does not depend on the cause's message, which another build may
+// send with other fields.
 func (c *cause) root() string {
-	return digestOf(c.a.name, cmp.Or(c.origin, c.id()), c.idempotentDigest())
+	return digestOf(c.a.name, cmp.Or(c.origin, c.id()), "")
 }
 
 // idempotentDigest returns the digest of an idempotent call, or "". A repeat with another message runs the handler.
@@ -128,8 +130,8 @@ func (c *cause) instanceOfWork() string {
 	return c.instance
 }
 
-// identify gives an id to a post or a job of the open turn.
-func (w *turnWork) identify(item *store.Item) {
+// identify gives an id to a post or a job of the open turn. argument is that of a job, and invalid for a post.
+func (w *turnWork) identify(item *store.Item, argument reflect.Value) {
 	a := w.a
 	c := a.cause.Load()
 	if c == nil {
@@ -139,6 +141,8 @@ func (w *turnWork) identify(item *store.Item) {
 	name := item.Named
 	if a.d.name == deskKind { // it adds one job in each turn: see cronTime
 		name = ""
+	} else if name == "" && argument.IsValid() {
+		name = "\x00" + contentOf(argument)
 	}
 	item.ID = c.added.next(digestOf(c.root(), item.To, item.Key, item.Name, name))
 	item.Instance = c.instanceOfWork()
@@ -149,11 +153,21 @@ func (w *turnWork) identify(item *store.Item) {
 	}
 }
 
+// contentOf is equal for values that differ only in their times and in fields that are zero. It is "" for a value that
+// cannot be compared.
+func contentOf(v reflect.Value) string {
+	content, _ := codec.Content(v, false)
+	return string(content)
+}
+
 // newEntryID returns the id to store with a log entry of the open turn, or "" if no restore can repeat that turn.
-func (w *turnWork) newEntryID(log string, data []byte) string {
+func (w *turnWork) newEntryID(log string, entry reflect.Value, data []byte) string {
 	c := w.a.cause.Load()
 	if c == nil || c.call != nil && c.call.sort == stampNumbered {
 		return ""
+	}
+	if c.instanceOfWork() != "" { // a key that has expired may be used for another entry
+		log += "\x00" + contentOf(entry)
 	}
 	id := c.added.next(digestOf(c.root(), "log", log))
 	if c.postponed {
@@ -261,6 +275,8 @@ func NewID(ctx context.Context) string {
 	var scope string
 	if r := runOf(ctx); r != nil && r.ready() == nil { // the next round of a job may have the same root
 		scope = strconv.FormatUint(r.trail.Epoch(), 10)
+	} else if c, _ := turn.CauseOf(ctx).(*cause); c != nil && c.call != nil && c.call.reusable() {
+		scope = c.call.digest // a key that has expired may be used for another message
 	}
 	id, _ := internals{}.DeriveID(ctx, "\x00id"+scope) // after an error, the work cannot send the id to an entity
 	return cmp.Or(id, rand.Text())

@@ -99,6 +99,7 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 			if a == nil {
 				return fmt.Errorf("place: add job %q: %w", j.d.name, errTurnKilled)
 			}
+			o.argument = copied.Elem()
 			return a.work().enqueueItem("job", item, o, nil)
 		}, err
 	}
@@ -172,7 +173,6 @@ func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item 
 
 // keyedJobID returns the id that a desk gives to the job of a call with a key: see onceTicket and turnWork.identify.
 func keyedJobID(ctx context.Context, desk target, key string, add addJob) string {
-	content, _ := codec.Content(placehook.ComparedValue(ctx, add), false)
-	root := digestOf(desk.name(), digestOf(key, string(content)), "")
+	root := digestOf(desk.name(), digestOf(key, contentOf(placehook.ComparedValue(ctx, add))), "")
 	return idAt(digestOf(root, "", "", add.Job, ""), 1)
 }

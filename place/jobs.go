@@ -166,18 +166,20 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		if err == nil && j.d.job.tenant != nil {
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
+		o := combine(opts)
+		o.argument = reflect.ValueOf(&arg).Elem()
 		if err == nil && inTx(ctx) {
-			if joined, err := j.addWithTx(ctx, item, arg, combine(opts), inTurn, key); joined {
+			if joined, err := j.addWithTx(ctx, item, arg, o, inTurn, key); joined {
 				return err
 			}
 		}
 		if !inTurn {
-			return j.enqueueDetached(ctx, item, arg, combine(opts), err, key)
+			return j.enqueueDetached(ctx, item, arg, o, err, key)
 		}
-		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
+		if err == nil && j.d.job.limited() && a.tenure.p.office.jobs[j.d.name] == nil {
 			err = errJobNotGiven
 		}
-		return a.work().enqueueItem("job", item, combine(opts), err)
+		return a.work().enqueueItem("job", item, o, err)
 	}
 	if carry.Users.Load() == 0 {
 		return add(ctx)
@@ -255,9 +257,8 @@ func runningJobOf(ctx context.Context) *runningJob {
 // JobID returns the ID of the job that ctx belongs to, or "" outside a job. Use it as an idempotency key for
 // external systems. It is the same in all attempts, and when a cluster restored from a backup adds the job again.
 //
-// The ID is derived from the message whose turn added the job, and from the job's type, name and position in that
-// turn. A handler that adds several jobs of one type must therefore add them in a fixed order, or name them with
-// [Named].
+// The ID is derived from the work that added the job, from the job's type, and from its argument without times. If the
+// argument may differ when that work runs again, name the job with [Named]: the name then takes its place.
 func JobID(ctx context.Context) string {
 	if j := runningJobOf(ctx); j != nil {
 		return j.id

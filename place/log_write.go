@@ -141,7 +141,7 @@ func (w *turnWork) appendEntry(l *logType, v reflect.Value) error {
 		return err
 	}
 	return w.addLogEntries(store.LogEntry{Log: l.name, Key: w.a.key, At: w.a.clock().Now().UnixMicro(), Data: data,
-		ID: w.newEntryID(l.name, data)})
+		ID: w.newEntryID(l.name, v, data)})
 }
 
 func (w *turnWork) encodeEntry(l *logType, v reflect.Value) ([]byte, error) {

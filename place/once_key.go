@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 )
@@ -89,8 +88,10 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 		}
 	}
 	s := stamp{sort: stampOnce, id: key.ID, ttl: time.Until(deadline), fingerprint: fingerprint{digest, d.encode()}}
-	content, _ := codec.Content(compared, false) // if it fails, the key alone is the origin
-	s.origin = digestOf(key.ID, string(content))
+	s.origin = digestOf(key.ID)
+	if _, addsJob := query.(addJob); addsJob { // a desk does not know the type of the argument
+		s.origin = digestOf(key.ID, contentOf(compared))
+	}
 	t := &ticket{stamp: s, repeatable: to.d.saving == transactional}
 	if err := t.bindKey(ctx, to); err != nil {
 		return nil, err

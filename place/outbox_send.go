@@ -57,7 +57,8 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	}
 	defer release()
 	c.p.step("before post", p.From)
-	if !c.t.valid() {
+	witness, intact := dbHooks.LastCommit(c.p.db)
+	if !intact || !c.t.valid() {
 		return lastUnreachedRetry
 	}
 	if current, err := c.IsCurrent(p); err != nil {
@@ -85,22 +86,27 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	deadline, hold := time.Now().Add(deliveryTime(r)), holdOf(r)
 	if to != nil {
 		r.Handled, err = to.deliver(ctx, p.Key, postCall{
-			Stream:   stream,
-			Seq:      p.Seq(),
-			Floor:    floor,
-			ID:       cmp.Or(p.Cause, p.ID),
-			Name:     p.Name,
-			Fields:   p.Fields,
-			Data:     p.Data,
-			Carried:  p.Carried,
-			Failures: p.Attempts,
-			Reminder: p.Reminder,
-			Deaths:   p.Deaths,
-			Own:      p.From == receiverName(p.To, p.Key),
-			Origin:   p.Origin,
-			Instance: p.Instance,
-			Hold:     hold,
-			Awaits:   r.Awaits,
+			Stream:    stream,
+			Seq:       p.Seq(),
+			Floor:     floor,
+			ID:        cmp.Or(p.Cause, p.ID),
+			Name:      p.Name,
+			Fields:    p.Fields,
+			Data:      p.Data,
+			Carried:   p.Carried,
+			Failures:  p.Attempts,
+			Reminder:  p.Reminder,
+			Deaths:    p.Deaths,
+			Own:       p.From == receiverName(p.To, p.Key),
+			Origin:    p.Origin,
+			Instance:  p.Instance,
+			Hold:      hold,
+			Awaits:    r.Awaits,
+			Session:   witness.Session,
+			Commit:    witness.Seq,
+			Timeout:   deliveryTime(r),
+			Failed:    p.Failed,
+			Inherited: p.Inherited && r.Retries == 0,
 		}, deliveryTime(r))
 		err = timeoutIfLate(err, deadline)
 	}
@@ -221,8 +227,10 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 		c.logRetry(p.Item, r.Retries, guard.ErrorText(err))
 		return retry.Jitter(backoff(r.Retries, retry.FirstPause, lastUnreachedRetry), p.ID, r.Retries)
 	}
+	// A shard that is leaving may have made the handler fail, but has not made it ask for a delay.
+	leaving := c.Running().Err() != nil && (c.Context().Err() != nil || fromRuntime || receivedSetback(err).After == 0)
 	switch {
-	case c.Running().Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
+	case leaving || errors.Is(err, errInbox) || fromRuntime && !unreached:
 		// The post may have taken effect, so this attempt must not bring it closer to being a dead letter.
 		p.Uncertain = later(p.Uncertain, time.Now())
 		wait := again()

@@ -162,6 +162,7 @@ func (o postOptions) asPostOptions() postOptions { return o }
 
 type postOptions struct {
 	key           turn.Key
+	argument      reflect.Value // of a job that a turn adds
 	delay         time.Duration
 	name          string
 	named, urgent bool
@@ -320,7 +321,7 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 		err = o.applyTo(&item, a.clock())
 	}
 	if err == nil && item.ID == "" {
-		w.identify(&item)
+		w.identify(&item, o.argument)
 	}
 	if err == nil && !w.fits(item.Size()) {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+

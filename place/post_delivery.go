@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/itemcodec"
@@ -41,6 +42,14 @@ type postCall struct {
 	// that the attempt waits for the result of a post that is held already. See machine_posts.go.
 	Hold   time.Duration `etf:",omitempty"`
 	Awaits bool          `etf:",omitempty"`
+	// Session and Commit are the witness of the commit that has the post, on an external engine. Timeout is that of the
+	// attempt, from which the receiver knows the age of the witness.
+	Session, Commit uint64        `etf:",omitempty"`
+	Timeout         time.Duration `etf:",omitempty"`
+	// Failed is the time of the last failure that the sender has recorded. Inherited says that the attempt is the first of
+	// a holder that may lack the result of the one before. See post_unanswered.go.
+	Failed    int64 `etf:",omitempty"`
+	Inherited bool  `etf:",omitempty"`
 }
 
 func (m postCall) delivery() store.Delivery { return store.Delivery{Stream: m.Stream, Seq: m.Seq} }
@@ -138,9 +147,12 @@ func (a *activation) receive(m postCall, handle func() error) (isNew bool, err e
 			return false, nil
 		}
 	}
-	if err := a.tenure.unanswered.take(id); err != nil {
+	if err := a.tenure.unanswered.take(m); err != nil {
 		a.createsNothing()
 		return false, err
+	}
+	if deadline, ok := a.self.Deadline(); ok {
+		dbHooks.Adopt(a.tenure.p.db, external.Witness{Session: m.Session, Seq: m.Commit}, m.Timeout-time.Until(deadline))
 	}
 	var second bool
 	var receipts []store.Receipt
@@ -171,6 +183,8 @@ func (a *activation) receive(m postCall, handle func() error) (isNew bool, err e
 		err = postFailureOf(err)
 		if deadline, ok := a.self.Deadline(); ok && !time.Now().Before(deadline) {
 			a.tenure.unanswered.add(id, err, time.Since(began))
+		} else {
+			a.tenure.unanswered.addAnswered(m, err)
 		}
 		return false, err
 	}

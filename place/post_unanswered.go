@@ -16,8 +16,13 @@ import (
 //
 // A handler that always hangs must still use up its attempts. So its error is also kept once it has run for hangingTime
 // in all. Time in the mailbox does not count, or the posts behind a hanging one would fail with it.
+//
+// A sender whose shard moves does not record the answer either. So each failure is kept for a moment, and the first
+// attempt of the next holder gets it, unless that has it already.
 
 const (
+	// moveTime is how long a failure is kept for the next holder of the sender.
+	moveTime = time.Minute
 	// hangingTime is reached in the first attempt whose timeout can grow no further.
 	hangingTime = 2 * lastDeliveryTime
 	// unansweredLife allows for a repeat that waits behind other posts that hang.
@@ -35,7 +40,10 @@ type unansweredPosts struct {
 type unansweredPost struct {
 	failure error         // for the repeat, or nil if that is to run the handler
 	spent   time.Duration // by the handler in late failures, less lastDeliveryTime for each that has counted
-	expires time.Time     // nothing reports that the post is finished
+	// answered is a failure that the sender has been told, after an attempt whose postCall.Failed was since.
+	answered error
+	since    int64
+	expires  time.Time // nothing reports that the post is finished
 }
 
 // add records the late failure of a handler that has run for the given time.
@@ -55,6 +63,15 @@ func (u *unansweredPosts) add(id store.Delivery, failure error, took time.Durati
 	}
 }
 
+// addAnswered records a failure that is in time.
+func (u *unansweredPosts) addAnswered(m postCall, failure error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	p := u.entry(m.delivery())
+	p.answered, p.since = failure, m.Failed
+	p.expires = later(p.expires, time.Now().Add(moveTime))
+}
+
 // entry returns that of a post, which it adds if necessary. With mu held.
 func (u *unansweredPosts) entry(id store.Delivery) *unansweredPost {
 	if p := u.byID[id]; p != nil {
@@ -72,14 +89,17 @@ func (u *unansweredPosts) entry(id store.Delivery) *unansweredPost {
 }
 
 // take returns and forgets the failure that the repeat of a post is to get, or returns nil.
-func (u *unansweredPosts) take(id store.Delivery) error {
+func (u *unansweredPosts) take(m postCall) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	p := u.byID[id]
+	p := u.byID[m.delivery()]
 	if p == nil || time.Now().After(p.expires) {
 		return nil
 	}
 	failure := p.failure
-	p.failure = nil
+	if failure == nil && m.Inherited && m.Failed == p.since {
+		failure = p.answered
+	}
+	p.failure, p.answered = nil, nil
 	return failure
 }

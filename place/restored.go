@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -53,9 +54,9 @@ func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.R
 	return false, []store.Receipt{receipt}, nil
 }
 
-// keepUndoneOrigin gives a keyed call the origin of its earlier run, if the restore of the key has undone that. Its
-// work then gets the same ids, although another build may have sent it with other fields. A nested call needs nothing:
-// its origin derives from that of its cause.
+// keepUndoneOrigin is for a keyed call whose earlier run the restore of the key has undone. The same message gets the
+// origin of that run, and another message one of its own. A nested call needs nothing: its origin derives from that of
+// its cause.
 func (l *callLedger) keepUndoneOrigin(s *stamp) error {
 	if s.sort != stampOnce {
 		return nil
@@ -66,8 +67,12 @@ func (l *callLedger) keepUndoneOrigin(s *stamp) error {
 	}
 	// An equal request would not do. Its route may build the message from data that the restore has changed.
 	first := parseDetail(undone.Detail)
-	if first.origin != "" && (s.digest == undone.Digest || parseDetail(s.detail).agrees(first)) {
-		s.origin = first.origin
+	switch {
+	case undone.Digest == "":
+	case s.digest == undone.Digest || parseDetail(s.detail).agrees(first):
+		s.origin = cmp.Or(first.origin, s.origin)
+	default:
+		s.origin = digestOf(s.origin, s.digest)
 	}
 	return nil
 }

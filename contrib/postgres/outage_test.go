@@ -139,6 +139,18 @@ func TestEngine(t *testing.T) {
 	if out, err := e.Commit(ctx, &external.Commit{Session: session, Seq: 1, Witness: external.Witness{Session: 2, Seq: 1}}); out.Verdict != external.Forgotten {
 		t.Errorf("a commit whose witness is lost: %v, %v", out, err)
 	}
+	for _, c := range []struct {
+		peers []external.Witness
+		want  external.Verdict
+	}{
+		{[]external.Witness{{Session: session}, {Session: 2, Seq: 1}}, external.Forgotten},
+		{[]external.Witness{{Session: session, Seq: 1}}, external.Forgotten},
+		{[]external.Witness{{Session: session}}, external.Committed},
+	} {
+		if out, err := e.Commit(ctx, &external.Commit{Session: session, Seq: 2, Peers: c.peers}); out.Verdict != c.want || err != nil {
+			t.Errorf("a commit with the peers %v: got %v, %v, want %v", c.peers, out, err, c.want)
+		}
+	}
 
 	backup, err := e.Snapshot(ctx, external.ForBackup) // takes the only connection for views
 	check(t, err)

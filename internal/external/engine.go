@@ -155,6 +155,8 @@ type Commit struct {
 	Session, Seq, Applied uint64
 	// Witness is the node's last acknowledged commit if Session did not make it. The server must still have it.
 	Witness Witness
+	// Peers are commits of other nodes that this one builds on. The server must have them too.
+	Peers []Witness
 
 	Reads  []Row // must have these versions; Value is not used
 	Counts []Count

@@ -101,8 +101,8 @@ func TestBackupHasIdentities(t *testing.T) {
 			boothTurns.expect(t, "attempt 3")
 		}, restoring(backup), booths, boothJob)
 	}
-	jobs.expectDistinctIDs(t, 1)
-	if len(jobs.all()) != 3 {
-		t.Errorf("got the jobs %q, want one in each cluster", jobs.all())
+	// The job of the sample has the id that it was stored with.
+	if all := jobs.all(); len(all) != 3 || all[0] != all[1] || all[2] != "waiting IFEIYKXLDUBHKJDUJ3GMDJWBFQ" {
+		t.Errorf("got the jobs %q, want one in each cluster, with the id of its backup", all)
 	}
 }

@@ -277,8 +277,8 @@ func TestExpiryKeepsTheDeclaredError(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return errors.Join(job.Add(self, "fails"), job.Add(self, "throttled")) })
 		c.Pass(time.Minute)
-		reports.expect(t, "fails", "coupon late")
-		reports.expect(t, "throttled", "declined late")
+		reports.expect(t, "fails", "coupon late maybe")
+		reports.expect(t, "throttled", "declined late maybe")
 	}, funds, job, servicetest.FewShards())
 }
 

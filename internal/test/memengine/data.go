@@ -65,7 +65,7 @@ func (d *data) commit(c *external.Commit, now time.Time) external.Outcome {
 	intact := known && s.applied == c.Applied
 	changed := slices.ContainsFunc(c.Reads, func(r external.Row) bool { return d.tables.find(r.Key).Version != r.Version })
 	switch {
-	case !d.has(c.Witness), changed && !intact:
+	case !d.has(c.Witness), slices.ContainsFunc(c.Peers, func(w external.Witness) bool { return !d.has(w) }), changed && !intact:
 		return external.Outcome{Verdict: external.Forgotten}
 	case changed, slices.ContainsFunc(c.Counts, func(n external.Count) bool { return len(d.tables.within(n.Range)) != n.Rows }):
 		return external.Outcome{Verdict: external.Conflict}

@@ -16,19 +16,7 @@ type Known struct {
 }
 
 // KnownFailures lists the known bugs. To fix one, remove its entry, and move its scenario to testdata/fixed.
-var KnownFailures = []Known{{
-	Name: "lost-turn-delivers-its-post",
-	Cause: "Until a node detects that a failover has lost its commits, it delivers their posts. A receiver on a node " +
-		"that has lost nothing commits them on the new primary. If the lost turn happens again, so does its post.",
-	Symptoms: []Symptom{tookEffectTwice},
-	Facts:    []string{postOfLostTurn},
-}, {
-	Name: "other-build-repeats-call-after-restore",
-	Cause: "The ids of the work that a keyed call adds derive from its key and its content, as in all releases. After a " +
-		"restore of the cluster, a build whose messages have other fields repeats the call, and its jobs get new ids.",
-	Symptoms: []Symptom{chargedTwice},
-	Facts:    []string{"below call", "cluster restored", fieldsChanged},
-}}
+var KnownFailures []Known
 
 // fieldsChanged is the fact that a deploy has changed the fields of messages before an effect was repeated.
 const fieldsChanged = "fields changed by a deploy"

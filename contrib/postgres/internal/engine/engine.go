@@ -29,11 +29,11 @@ type Engine struct {
 	wantedSchema string // banyan_schema, or ""
 
 	// Prepare sets these.
-	dialect    dialect
-	schema     string            // of all tables
-	names      *strings.Replacer // see named
-	typed      bool              // see typed.go
-	commitCall statement         // on PostgreSQL; without parameters
+	dialect                          dialect
+	schema                           string            // of all tables
+	names                            *strings.Replacer // see named
+	typed                            bool              // see typed.go
+	commitCall, commitCallAfterPeers statement         // on PostgreSQL; without parameters
 
 	// Leases have connections of their own, so that no load delays a renewal.
 	pool, leasePool *pgxpool.Pool

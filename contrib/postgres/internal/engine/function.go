@@ -107,6 +107,10 @@ const lockSpace = ` # ('@sessions'::regclass::bigint << 31)`
 
 const callCommit = "SELECT @commit_2($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23,$24,$25)"
 
+// callCommitAfterPeers also checks Commit.Peers. If one is missing, the function gets a witness that does not exist.
+var callCommitAfterPeers = strings.Replace(callCommit, "$4,", `CASE WHEN EXISTS (SELECT FROM unnest($26::bigint[], $27::bigint[]) w(id, seq)
+	WHERE NOT EXISTS (SELECT FROM @sessions s WHERE s.id = w.id AND s.applied >= w.seq)) THEN -1 ELSE $4::bigint END,`, 1)
+
 // commitArrays has the types of the arrays that commitFunction takes.
 var commitArrays = [...]arrayType{
 	bigints, integers,
@@ -160,12 +164,23 @@ func callCommitFunction(e *Engine, c *external.Commit) []statement {
 		}
 	}
 	call := e.commitCall
+	if len(c.Peers) > 0 {
+		call = e.commitCallAfterPeers
+	}
 	call.params = make([]param, 0, 5+len(arrays))
 	for _, n := range [...]uint64{c.Session, c.Seq, c.Applied, c.Witness.Session, c.Witness.Seq} {
 		call.params = append(call.params, number(int64(n)))
 	}
 	for i, t := range commitArrays {
 		call.params = append(call.params, arrays[i].as(t))
+	}
+	if len(c.Peers) > 0 {
+		var sessions, seqs array
+		for _, w := range c.Peers {
+			sessions.bigint(int64(w.Session))
+			seqs.bigint(int64(w.Seq))
+		}
+		call.params = append(call.params, sessions.as(bigints), seqs.as(bigints))
 	}
 	return e.withTyped([]statement{beginReadCommitted, call}, c)
 }
@@ -201,6 +216,7 @@ func (e *Engine) prepareFunction(ctx context.Context) error {
 		return nil
 	}
 	e.commitCall = statement{sql: e.named(callCommit), name: "banyan_commit_2"}
+	e.commitCallAfterPeers = statement{sql: e.named(callCommitAfterPeers), name: "banyan_commit_2_peers"}
 	if current, err := e.functionContains(ctx, "@commit_2", " @sessions "); current || err != nil {
 		return err
 	}
