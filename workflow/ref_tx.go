@@ -7,7 +7,6 @@ import (
 	"reflect"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -34,11 +33,10 @@ func (m start) sendInTx(ctx context.Context, to Ref, post place.PostOption, call
 	}
 	note := m
 	note.Posted = now()
-	// A rerun of a turn has another time, so a repeat is recognized by m.
 	if m.Nonce != "" {
-		return postForCall(placehook.CompareAs[startWithNonce](ctx, m), to, startWithNonce{note, m.Nonce}, m, post, call)
+		return postForCall(ctx, to, startWithNonce{note, m.Nonce}, m, post, call)
 	}
-	return postForCall(placehook.CompareAs[start](ctx, m), to, note, m, post, call)
+	return postForCall(ctx, to, note, m, post, call)
 }
 
 func (m signal) sendInTx(ctx context.Context, to Ref, post place.PostOption, call []banyan.CallOption) error {

@@ -200,9 +200,15 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	if hooks.InTurn(ctx) {
 		m.Posted = now()
 	}
+	// A rerun may have other times, and another build other bytes.
+	compared := startedRun[I]{input}
+	ctx = placehook.CompareAs[startWithNonce](placehook.CompareAs[start](ctx, compared), compared)
 	_, err = send(ctx, run, m, placeHooks.UrgentPost())
 	return run.wrap("start", err)
 }
+
+// startedRun is what a repeat of a start must have in common with it.
+type startedRun[I any] struct{ Value I }
 
 // Wait blocks until the run with the given ID has finished or ctx is done. It returns the run's result or, once
 // its steps have been undone, its error. Wait keeps waiting if the run is parked or has not been started.

@@ -51,7 +51,7 @@ func TestExpiredKeyGivesAnotherOrderAnotherID(t *testing.T) {
 		f.Cents++
 		return charge.Add(self, fmt.Sprint("order-", f.Cents))
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 		for range 2 {
 			_, err := banyan.Call(c.On(0), funds.Of("a"), handle[fund]{checkOut.ID}, place.Once("checkout"))
 			must(t, err)
@@ -63,16 +63,14 @@ func TestExpiredKeyGivesAnotherOrderAnotherID(t *testing.T) {
 
 func TestPostKeepsItsDelayWhenItsSenderMoves(t *testing.T) {
 	var attempts events
-	began := make(chan struct{}, 10)
-	throttled := newPostedTurn(func(*fund, *banyan.Self) error {
+	throttled := newPostedTurn(func(_ *fund, self *banyan.Self) error {
 		attempts.add("attempt")
-		began <- struct{}{}
-		time.Sleep(5 * time.Second)
+		_ = new(banyan.Latch).Wait(banyan.Within(self, 8*time.Second)) // it times out
 		return place.NotNow(errRateLimit, time.Hour)
 	})
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 		inTurn(t, c, savedFunds.Of("sender"), func(self *banyan.Self) error { return place.Post(self, funds.Of("a"), throttled) })
-		<-began
+		c.Pass(time.Second)
 		c.Move(savedFunds, "sender", 1-c.Where(savedFunds, "sender"))
 		c.Pass(30 * time.Minute)
 		attempts.expect(t, "attempt")
@@ -89,7 +87,7 @@ func TestJobThatContinuesLeavesBoundedRows(t *testing.T) {
 		}
 		return place.Continue(ctx, day)
 	})
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) { // a single node cannot skip idle time
 		measure := func() (rows, size int) { // only the backup has the rows of sent posts
 			return len(storedRowsWhere(t, c.On(0), func(shardrows.Row) bool { return true })), len(backUp(t, c))
 		}
@@ -99,7 +97,7 @@ func TestJobThatContinuesLeavesBoundedRows(t *testing.T) {
 		c.Pass(335 * day)
 		laterRows, laterSize := measure()
 		t.Logf("after a month: %d rows and %d bytes; after a year: %d and %d", rows, size, laterRows, laterSize)
-		if laterRows > rows || laterSize > size*5/4 {
+		if laterRows > rows+4 || laterSize > size*5/4 { // a sweep may be due; each round writes more than four
 			t.Error("the rows grow")
 		}
 		expectCents(t, c.On(0), "a", 2*366)

@@ -184,6 +184,32 @@ func TestRetriedWorkSendsOnce(t *testing.T) {
 	}, follow)
 }
 
+func TestRetriedWorkStartsAndSignalsOnce(t *testing.T) {
+	const item workflow.Signal[basketPost] = "item"
+	collect := workflow.Define("collect", func(r *workflow.Run, first basketPost) (int, error) {
+		for i := 0; ; i++ {
+			round := r.Scope(fmt.Sprint(i))
+			m, err := workflow.Await(round, item, 0)
+			if err == nil {
+				_, err = workflow.Call(round, "add", baskets.Of(first.Item), basketOp{Do: "add", Item: m.Item})
+			}
+			if err != nil {
+				return 0, err
+			}
+		}
+	})
+	inEachWork(t, func(ctx context.Context, w someWork) error {
+		send := func(ctx context.Context, id string) error {
+			return errors.Join(collect.Start(ctx, id, basketPost{w.key, time.Now()}), item.Send(ctx, collect.Of(id), basketPost{id, time.Now()}))
+		}
+		err := errors.Join(send(ctx, "call"), w.db.Update(ctx, func(tx *db.Tx) error { return send(tx.Context(), "tx") }))
+		if err != nil {
+			t.Errorf("attempt %d: %v", w.attempt, err)
+		}
+		return w.failsTwice()
+	}, func(t *testing.T, c *servicetest.Cluster, key string) { expectItems(t, c, key, "call", "tx") }, collect)
+}
+
 func TestRetriedWorkMayRangeOverAMap(t *testing.T) {
 	items := strings.Split("abcdefghijkl", "")
 	inEachWork(t, func(ctx context.Context, w someWork) error {
