@@ -10,9 +10,9 @@ import (
 	"github.com/banyan-go/banyan/internal/external"
 )
 
-// A failover may lose a commit after its node has told another about it, as with a post. The other node has lost nothing
-// of its own, and would store the consequences on the new primary. So it adopts the witness of the sender: its commits
-// name that too, until one of them has succeeded. That one is later in the server's log, and stands for both.
+// A failover may lose a commit after its node has told another about it, as with a post. The other node has lost
+// nothing of its own, and would store the consequences on the new primary. So it adopts the witness of the sender: its
+// commits name that too, until one of them has succeeded. That one is later in the server's log, and stands for both.
 
 // adoptTime is how long after LastCommit its result may be adopted, and how long after that it is named. The session of
 // an older witness may have been deleted.

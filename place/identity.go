@@ -25,8 +25,8 @@ import (
 //
 //	added by                               the id derives from
 //	a turn, if it is a post                its cause, the receiver, type and name, and its position among those
-//	a turn, if it is a job                 its cause, the job's type, its name or argument, and its position among equals
-//	other work, or a turn's goroutine      that work, the name or content of what it adds, and its position among equals
+//	a turn, if it is a job                 its cause, the type, the name or argument, and its position among equals
+//	other work, or a turn's goroutine      that work, the name or content, and its position among equals
 //	the result of a job                    the id of the job
 //	a client, a cast or a constructor      nothing: no rerun is known to repeat it
 //
@@ -108,8 +108,8 @@ func (p *positions) unused() bool {
 	return len(p.count) == 0
 }
 
-// root is what the ids of a cause's work derive from. It does not depend on the cause's message, which another build may
-// send with other fields.
+// root is what the ids of a cause's work derive from. It does not depend on the cause's message, which another build
+// may send with other fields.
 func (c *cause) root() string {
 	return digestOf(c.a.name, cmp.Or(c.origin, c.id()), "")
 }

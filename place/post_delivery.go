@@ -46,8 +46,8 @@ type postCall struct {
 	// attempt, from which the receiver knows the age of the witness.
 	Session, Commit uint64        `etf:",omitempty"`
 	Timeout         time.Duration `etf:",omitempty"`
-	// Failed is the time of the last failure that the sender has recorded. Inherited says that the attempt is the first of
-	// a holder that may lack the result of the one before. See post_unanswered.go.
+	// Failed is the time of the last failure that the sender has recorded. Inherited says that the attempt is the first
+	// of a holder that may lack the result of the one before. See post_unanswered.go.
 	Failed    int64 `etf:",omitempty"`
 	Inherited bool  `etf:",omitempty"`
 }

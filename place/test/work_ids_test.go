@@ -82,7 +82,8 @@ func TestJobThatContinuesLeavesBoundedRows(t *testing.T) {
 	const day = 24 * time.Hour
 	job := place.Jobs("drip", func(ctx context.Context, key string) error {
 		_, err := banyan.Call(ctx, funds.Of(key), deposit{Cents: 1})
-		if err = errors.Join(err, place.Post(ctx, funds.Of(key), creditCent{})); err != nil {
+		err = errors.Join(err, place.Post(ctx, funds.Of(key), creditCent{}))
+		if err != nil {
 			return err
 		}
 		return place.Continue(ctx, day)
