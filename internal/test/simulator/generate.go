@@ -99,6 +99,7 @@ func Generate(seed uint64) *Scenario {
 		s.Settings = append(s.Settings, Setting{On: journal, Option: gapsOption})
 	}
 	g.addDistantBackup()
+	g.addUnordered()
 	g.addKeys()
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s

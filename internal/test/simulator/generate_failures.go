@@ -42,6 +42,29 @@ func (g *generator) billing(depth int) []*Op {
 	return append([]*Op{added}, calls...)
 }
 
+// addUnordered lets jobs and steps send several messages to one receiver, in another order in each retry.
+func (g *generator) addUnordered() {
+	p := newPlan(g.scenario)
+	for _, op := range slices.Collect(g.scenario.ops()) {
+		if op.Do != Enqueue && op.Do != Activity || len(op.Outcomes) == 0 || op.has(Always) {
+			continue
+		}
+		// All executions must be attempts at one piece of work, and have the same ops.
+		copied := slices.ContainsFunc(p.lineage(op), func(above *Op) bool { return p.isOfWork(above) || above.repeats() })
+		if copied || slices.ContainsFunc(op.Body, (*Op).optional) || !g.flag(op, Unordered, 2) {
+			continue
+		}
+		to := g.callee(site{}, func(t traits) bool { return t.posts })
+		for range pick(g, 2, 3, 5) {
+			message := g.opTo(pick(g, Call, Call, Post), to)
+			if message.Do == Call {
+				g.outcomes(message, 4, Refusal)
+			}
+			op.Body = append(op.Body, message)
+		}
+	}
+}
+
 // addKeys gives an idempotency key to a part of the posts of clients, and of what jobs, steps and the consumer send.
 func (g *generator) addKeys() {
 	p := newPlan(g.scenario)

@@ -133,6 +133,7 @@ type execution struct {
 	orphaned bool // its node was gone when it returned
 	charged  bool // it has reached the provider
 	attempt  int  // as Banyan counts
+	sentAll  bool // a job or a step has performed its whole body
 	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
 	canceledBeforeDeath bool
 	// contextEnded means that the context of a job, a step or the consumer was done when it returned.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan/place"
@@ -48,7 +49,8 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	n.charge(e, key) // no error proves that nothing has happened
 	err = sleepFor(ctx, e.op.Takes)
 	if err == nil {
-		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: key}.performAll(e.op.Body, e.token)
+		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: key}.performAll(w.bodyOf(e), e.token)
+		w.locked(func() { e.sentAll = err == nil })
 	}
 	if err == nil {
 		err = n.conclude(ctx, e)
@@ -62,6 +64,20 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	})
 	w.finish(e, err)
 	return err
+}
+
+// bodyOf returns the ops of an attempt in their order. That changes only after an attempt has sent them all, because a
+// new message in the place of another is refused.
+func (w *world) bodyOf(e *execution) []*Op {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	body := slices.Clone(e.op.Body)
+	for _, earlier := range w.byToken[e.token] {
+		if earlier.sentAll && e.op.has(Unordered) {
+			slices.Reverse(body)
+		}
+	}
+	return body
 }
 
 func (n *node) runJob(ctx context.Context, m Message) error {

@@ -200,6 +200,7 @@ const (
 	Network    Flag = "network"   // the error wraps that of a connection
 	Joined     Flag = "joined"    // the marks of the error are on separate branches of errors.Join
 	Expiring   Flag = "expiring"  // the step has a deadline of seven seconds
+	Unordered  Flag = "unordered" // the job or step reverses its body each time that it has got to the end
 	Stoppable  Flag = "stoppable" // a cancellation interrupts the step
 	Counted    Flag = "counted"   // the step counts toward the shared limit, if its workflow has that setting
 )

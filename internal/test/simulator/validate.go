@@ -24,7 +24,7 @@ var (
 	allFlags = []Flag{Once, Dialed, ByRef, Routed, Gathered, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
 		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, Expiring, Transacted, Contended, RolledBack,
-		Stoppable, Counted}
+		Stoppable, Counted, Unordered}
 )
 
 // validate finds the mistakes in a scenario that somebody has written, which would otherwise test nothing.
