@@ -81,7 +81,9 @@ func (g *generator) addKeys() {
 		}
 		// Without keys, hundreds of rounds would each start the whole body again.
 		endless := cause.Do == Enqueue && cause.has(Always) && cause.Outcomes[len(cause.Outcomes)-1] == Progress
-		if endless || g.sometimes("keyed work", 3) {
+		// A read-only call without a key has no id, so its handler would send everything again in each attempt.
+		sendingRead := op.has(ReadOnly) && len(op.Body) > 0
+		if endless || sendingRead || g.sometimes("keyed work", 3) {
 			op.Flags = append(op.Flags, pick(g, Once, Once, Natural))
 		}
 	}
