@@ -74,20 +74,26 @@ func (m credit) Cast(c *counter, _ *banyan.Self) error {
 // jobsRunHere has the jobs that ran on this node.
 var jobsRunHere jobTally
 
-var noopJobs = place.Jobs("noop", func(_ context.Context, j noopJob) error {
+var noopJobs = place.Jobs("noop", func(ctx context.Context, j noopJob) error {
+	if j.Calls {
+		if _, err := banyan.Call(ctx, counters.Of(partnerKey(j.Key)), increment{By: 1}); err != nil {
+			return err
+		}
+	}
 	jobsRunHere.add(j)
 	return nil
 }, place.Concurrency(jobWorkers/replicas))
 
 type incrementWithJobs struct {
-	Key  string
-	Jobs int
+	Key   string
+	Jobs  int
+	Calls bool
 }
 
 func (m incrementWithJobs) Call(c *counter, self *banyan.Self) (int64, error) {
 	c.Value++
 	for i := range m.Jobs {
-		if err := noopJobs.Add(self, noopJob{m.Key, c.Value, i}); err != nil {
+		if err := noopJobs.Add(self, noopJob{m.Key, c.Value, i, m.Calls}); err != nil {
 			return 0, err
 		}
 	}
@@ -140,10 +146,13 @@ func runBanyanNode(args []string, scaling bool) error {
 				return banyan.Call(ctx, counters.Of(key), transfer{To: receiverKey(rand.IntN(receivers))})
 			},
 			opJob: func(ctx context.Context, key string) (int64, error) {
-				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{key, opJob.jobs()})
+				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{Key: key, Jobs: opJob.jobs()})
+			},
+			opJobCall: func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{Key: key, Jobs: opJobCall.jobs(), Calls: true})
 			},
 			opJobs: func(ctx context.Context, key string) (int64, error) {
-				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{key, opJobs.jobs()})
+				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{Key: key, Jobs: opJobs.jobs()})
 			},
 			opMixed: func(ctx context.Context, key string) (int64, error) {
 				return banyan.Call(ctx, counters.Of(key), mixedIncrement{})

@@ -26,6 +26,7 @@ type noopJob struct {
 	Key   string
 	Value int64 // of the counter, after the increment that added the job
 	Index int   // among the jobs of the request
+	Calls bool  // it increments the partner of the key
 }
 
 // A jobSum summarizes a set of jobs. Checksum is the sum of their hashes, so a repeated job cannot hide a lost one.
@@ -54,7 +55,7 @@ func (t *jobTally) add(j noopJob) {
 // addRequest adds the n jobs of the request that incremented key to value.
 func (t *jobTally) addRequest(key string, value int64, n int) {
 	for i := range n {
-		t.add(noopJob{key, value, i})
+		t.add(noopJob{Key: key, Value: value, Index: i})
 	}
 }
 

@@ -35,7 +35,7 @@ func TestWaitForJobs(t *testing.T) {
 				addrs = append(addrs, server.Listener.Addr().String())
 			}
 			for i, index := range tt.ran {
-				ran[i%len(ran)].add(noopJob{"key", 7, index})
+				ran[i%len(ran)].add(noopJob{Key: "key", Value: 7, Index: index})
 			}
 			if err := waitForJobs(t.Context(), addrs, acknowledged.load(), time.Millisecond); (err == nil) != tt.ok {
 				t.Errorf("got error %v, want success: %v", err, tt.ok)

@@ -94,8 +94,9 @@ func runPostgresApp(args []string) error {
 		opTransfer:     query(transferSQL, func(string) string { return receiverKey(rand.IntN(receivers)) }),
 		opPairTransfer: query(transferSQL, partnerKey),
 		opSettle:       func(context.Context, string) (int64, error) { return 0, nil },
-		opJob:          jobs.incrementWithJobs(opJob.jobs()),
-		opJobs:         jobs.incrementWithJobs(opJobs.jobs()),
+		opJob:          jobs.incrementWithJobs(opJob),
+		opJobCall:      jobs.incrementWithJobs(opJobCall),
+		opJobs:         jobs.incrementWithJobs(opJobs),
 	})
 	if workflowsEnabled() {
 		operations, err := launchDBOS(pool)

@@ -58,7 +58,12 @@ func (q *riverQueue) start(ctx context.Context) error {
 		return err
 	}
 	workers := river.NewWorkers()
-	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[noopJob]) error {
+	river.AddWorker(workers, river.WorkFunc(func(ctx context.Context, job *river.Job[noopJob]) error {
+		if job.Args.Calls { // unlike in Banyan, a retry would repeat it
+			if _, err := q.requests.Exec(ctx, incrementSQL, partnerKey(job.Args.Key)); err != nil {
+				return err
+			}
+		}
 		q.ran.add(job.Args)
 		return nil
 	}))
@@ -109,20 +114,21 @@ func (q *riverQueue) stop(ctx context.Context) error {
 	return err
 }
 
-// incrementWithJobs returns an operation that increments a counter and inserts n jobs in one transaction.
-func (q *riverQueue) incrementWithJobs(n int) counterFunc {
+// incrementWithJobs returns an operation that increments a counter and inserts the jobs of op in one transaction.
+func (q *riverQueue) incrementWithJobs(op operation) counterFunc {
+	n := op.jobs()
 	return func(ctx context.Context, key string) (value int64, err error) {
 		err = pgx.BeginFunc(ctx, q.requests, func(tx pgx.Tx) error {
 			if err := tx.QueryRow(ctx, incrementSQL, key).Scan(&value); err != nil {
 				return err
 			}
 			if n == 1 {
-				_, err := q.client.Load().InsertTx(ctx, tx, noopJob{key, value, 0}, nil)
+				_, err := q.client.Load().InsertTx(ctx, tx, noopJob{Key: key, Value: value, Calls: op == opJobCall}, nil)
 				return err
 			}
 			jobs := make([]river.InsertManyParams, n)
 			for i := range jobs {
-				jobs[i].Args = noopJob{key, value, i}
+				jobs[i].Args = noopJob{Key: key, Value: value, Index: i}
 			}
 			_, err := q.client.Load().InsertManyFastTx(ctx, tx, jobs)
 			return err

@@ -25,6 +25,8 @@ const (
 	// opJob and opJobs increment the key and add 1 or jobsPerBatch no-op jobs, all or nothing.
 	opJob  operation = "POST /job/"
 	opJobs operation = "POST /job-batch/"
+	// opJobCall is opJob with a job that increments the partner of the key.
+	opJobCall operation = "POST /job-call/"
 	// opWorkflow starts a workflow with the key as its id, and waits for its result. opWorkflowResult reads that again.
 	opWorkflow       operation = "POST /workflows/"
 	opWorkflowResult operation = "GET /workflows/"
@@ -38,7 +40,7 @@ const (
 // jobs returns the number of jobs that a request adds.
 func (op operation) jobs() int {
 	switch op {
-	case opJob:
+	case opJob, opJobCall:
 		return 1
 	case opJobs:
 		return jobsPerBatch
@@ -84,6 +86,7 @@ var workloads = []workload{
 	{name: "transfer-64", op: opTransfer, keys: 1000, clients: 64},
 	{name: "jobs-1", op: opJob, keys: 1000, clients: 64},
 	{name: "jobs-100", op: opJobs, keys: 1000, clients: 64},
+	{name: "job-call", op: opJobCall, keys: 1000, clients: 64},
 	{name: "first-write", op: opIncrement, keys: 0, clients: 64},
 	{name: "read-absent", op: opRead, keys: 0, clients: 64},
 	{name: "workflow-1", op: opWorkflow, keys: 0, clients: 1},
