@@ -320,6 +320,9 @@ func (a *activation) rejectTurn(cause error) {
 		switch {
 		case o.turn == a.turn && o.call != nil && o.call.earlier != nil: // a probe
 			a.pending[i].reply = replayed{o.call.reply, o.call.earlier}
+			if refused := a.work().refused; refused == nil && !o.call.cause.probeFailed.Load() { // the handler has refused it
+				a.pending[i].reply = replaced{o.reply, cause}
+			}
 			o.call.outcome = o.call.earlier
 		case o.turn == a.turn:
 			a.pending[i].reply = (replaced{o.reply, cause})

@@ -129,6 +129,9 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	if err == nil && found.ID != "" && found.Outcome == nil {
 		err = l.keepUndoneOrigin(&c.stamp)
 	}
+	if err == nil && c.ofProbe && found.Outcome == nil && c.earlier == nil {
+		err = errProbeFailed
+	}
 	if err == errDiverged && found.Outcome != nil { // or else a later run could make the other call
 		l.renew(c, found)
 	}
@@ -150,6 +153,9 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 			c.ttl = max(c.ttl, a.d.keepsReceipts())
 		}
 		c.open(a)
+		if c.earlier != nil {
+			a.work().atomic = true
+		}
 		l.serve(c)
 		return false
 	}
@@ -478,6 +484,9 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 		c.reply.Unchanged()
 	}
 	c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry
+	if c.rank > 0 && c.outcome[0] == outcomeUnknown && !effect && !c.cause.changed.Load() {
+		c.stored = false // it is a read whose reply is too large, and which can be made again
+	}
 	if c.stored && !c.inRecord {
 		changes.add(c, c.outcome)
 		changes.list = append(changes.list, c.cause.dropTrail()...)

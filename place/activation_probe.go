@@ -25,7 +25,7 @@ func (c *cause) failProbe() error {
 
 // mayProbe reports whether a call can be a probe. One that is resent may have crashed the process as one.
 func (a *activation) mayProbe(c *stampedCall) bool {
-	return c.probe && !c.resent && a.d.saving == transactional
+	return c.probe && !c.resent && a.d.saving.gated()
 }
 
 // judgeProbe refuses the open turn if it is a probe that has changed something.

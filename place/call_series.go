@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -62,14 +63,15 @@ type nestedCall struct {
 	prefix  string // identifies its series
 	series  *series
 	number  int
-	retaken bool // an earlier call of this run had the same position
+	vacated bool // an earlier call of this run had the same position, and has changed nothing
 	writes  bool
+	began   time.Time
 	message reflect.Value // invalid if there is none
 	stamp
 }
 
 func newNestedCall(to string, content reflect.Value, writes bool) *nestedCall {
-	n := &nestedCall{to: to, writes: writes, message: content}
+	n := &nestedCall{to: to, writes: writes, began: time.Now(), message: content}
 	n.sort = stampDerived
 	if content.IsValid() {
 		n.fingerprint = nestedFingerprint(content)
@@ -120,18 +122,32 @@ type series struct {
 	equals map[string]int
 	// vacant has the positions of calls that got no outcome, or have changed nothing. The same message takes its
 	// position again, so the positions do not depend on how often the work has retried or polled.
-	vacant map[string]position
-	// listed has the digests of the calls in workRun.unchanged.
-	listed map[string]bool
+	vacant map[string][]vacancy
 	// diverged says that an earlier run made other calls, so the positions of this one identify nothing.
 	diverged bool
 }
 
-type position struct {
-	number, rank int
+type position struct{ number, rank int }
+
+type vacancy struct {
+	position
+	unchanged bool
 	// sent is the message if it may have taken effect. Only the very same one may then take its position.
 	sent reflect.Value
+	// Otherwise one whose times differ only by the time since then may.
+	times []time.Time
+	since time.Time
 }
+
+func (v vacancy) suits(message reflect.Value) bool {
+	if v.sent.IsValid() {
+		return reflect.DeepEqual(v.sent.Interface(), message.Interface())
+	}
+	return len(v.times) == 0 || sameButForClock(v.times, timesIn(message), time.Since(v.since))
+}
+
+// maxVacant bounds the vacancies for one digest.
+const maxVacant = 256
 
 func callID(prefix string, number int) string { return fmt.Sprintf("%x.%d", prefix, number) }
 
@@ -148,10 +164,11 @@ func (u *callNumbers) begin(n *nestedCall, prefix string) error {
 	if s.diverged {
 		return errDiverged
 	}
-	at, ok := s.vacant[n.digest]
-	n.retaken = ok && (!at.sent.IsValid() || reflect.DeepEqual(at.sent.Interface(), n.message.Interface()))
-	if n.retaken {
-		delete(s.vacant, n.digest)
+	var at position
+	vacant := s.vacant[n.digest]
+	if i := slices.IndexFunc(vacant, func(v vacancy) bool { return v.suits(n.message) }); i >= 0 {
+		at, n.vacated = vacant[i].position, vacant[i].unchanged
+		s.vacant[n.digest] = slices.Delete(vacant, i, i+1)
 	} else {
 		at = s.next(n.digest)
 	}
@@ -175,15 +192,26 @@ func (s *series) next(digest string) position {
 	return position{number: s.last, rank: s.equals[digest]}
 }
 
-// vacate lets an equal message take the position of n. If sent is valid, it must be the very same.
-func (n *nestedCall) vacate(sent reflect.Value) {
-	if n.digest == "" {
+// vacate lets an equal message take the position of n.
+func (n *nestedCall) vacate(v vacancy) {
+	if n.digest == "" || len(n.series.vacant[n.digest]) == maxVacant {
 		return
 	}
 	if n.series.vacant == nil {
-		n.series.vacant = map[string]position{}
+		n.series.vacant = map[string][]vacancy{}
 	}
-	n.series.vacant[n.digest] = position{n.number, n.rank, sent}
+	v.position, v.since = position{n.number, n.rank}, n.began
+	if !v.sent.IsValid() {
+		v.times = timesIn(n.message)
+	}
+	n.series.vacant[n.digest] = append(n.series.vacant[n.digest], v)
+}
+
+// occupy undoes vacate.
+func (n *nestedCall) occupy() {
+	if vacant, ok := n.series.vacant[n.digest]; ok {
+		n.series.vacant[n.digest] = slices.DeleteFunc(vacant, func(v vacancy) bool { return v.number == n.number })
+	}
 }
 
 // end reports whether the call has had an answer from its handler.
@@ -197,7 +225,7 @@ func (u *callNumbers) end(n *nestedCall, end callEnd) (answered bool) {
 		if !undelivered && (ofRuntime || errors.Is(err, context.Canceled)) {
 			sent = n.message
 		}
-		n.vacate(sent)
+		n.vacate(vacancy{sent: sent, unchanged: n.vacated})
 	case ofRuntime:
 	case errors.Is(err, ErrKeyReused) && end.deduplicated:
 		n.series.diverged = true

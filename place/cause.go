@@ -154,9 +154,6 @@ func (c *cause) legacyID() string {
 
 // derive implements rerunner.
 func (c *cause) derive(to, message string, content reflect.Value, writes bool, deadline time.Time) (*nestedCall, error) {
-	if writes && c.isProbe() {
-		return nil, c.failProbe()
-	}
 	if err := c.beginCalls(); err != nil {
 		return nil, err
 	}
@@ -181,6 +178,9 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 	n.reopen = c.reopensAll || slices.Contains(c.nested.reopened, n.receiptID())
 	// Without receipts of its own, the turn runs in each attempt of its caller, whose reads must not go stale.
 	n.probe = c.call != nil && c.call.causeOnly && (c.call.probe || c.call.reopen)
+	if c.isProbe() {
+		n.reopen, n.probe, n.ofProbe = false, true, writes
+	}
 	if writes {
 		c.nested.last = nil
 	}
@@ -202,7 +202,9 @@ func (c *cause) builtOnLast() {
 
 // callEnded is the turn's part of nestedCall.end.
 func (c *cause) callEnded(n *nestedCall, end callEnd) {
-	if end.deduplicated && end.mayHaveChanged() {
+	if c.isProbe() && !end.unchanged {
+		c.probeFailed.Store(true)
+	} else if end.deduplicated && end.mayHaveChanged() {
 		c.changed.Store(true)
 	}
 	c.a.mu.Lock()
@@ -216,12 +218,13 @@ func (c *cause) callEnded(n *nestedCall, end callEnd) {
 func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.Time) (turn.Ticket, error) {
 	readOnly, idempotent := markersOf(query)
 	message, content := messageName(reflect.TypeOf(query)), reflect.Value{}
+	if c.isProbe() && !readOnly && !to.Receipts { // the callee could not roll back
+		return nil, c.failProbe()
+	}
 	if readOnly { // a rerun may read more or less often
 		message += " read"
 	} else if to.Saved {
 		content = placehook.ComparedValue(ctx, query)
-	} else if c.isProbe() {
-		return nil, c.failProbe()
 	} else {
 		c.builtOnLast() // the callee may call a saved process
 	}

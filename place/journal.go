@@ -183,6 +183,9 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 	if c == nil {
 		return do()
 	}
+	if c.isProbe() {
+		return r, c.failProbe()
+	}
 	if inTurn := hooks.Sender(ctx); inTurn != nil { // as for a call
 		if err := inTurn.Flush(); err != nil {
 			return r, fmt.Errorf("%w: %w", banyan.ErrNotDelivered, banyan.Nested(err))
@@ -222,6 +225,9 @@ func (l *callLedger) dropRepeatedCasts() error {
 	a.mu.Unlock()
 	if !early || !c.mayRerun() {
 		return nil
+	}
+	if c.isProbe() {
+		return c.failProbe()
 	}
 	n, err := c.derive("", "casts", reflect.Value{}, true, time.Now())
 	if err != nil {

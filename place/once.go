@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -66,6 +67,7 @@ type stamp struct {
 	reopen     bool // a stored outcome without an effect does not count: see cause.failed
 	late       bool // the call itself may run again, but the receipts of its nested calls may have expired
 	probe      bool // a call that has changed nothing is made again, but must again change nothing: see activation_probe.go
+	ofProbe    bool // a probe makes the call, which must not take effect even if it is new
 	distinct   bool // another message at the same position is another call, and is not refused
 
 	// rank is the position of a derived call among those of its series with an equal message, or 0 if it is not known.
@@ -103,6 +105,7 @@ const (
 	flagLate
 	flagProbe
 	flagDistinct
+	flagOfProbe
 )
 
 func (s *stamp) encode() string {
@@ -117,7 +120,7 @@ func (s *stamp) encode() string {
 		}
 	}
 	flags := flagIf(s.causeOnly, flagCauseOnly) | flagIf(s.idempotent, flagIdempotent) | flagIf(s.reopen, flagReopen) |
-		flagIf(s.late, flagLate) | flagIf(s.probe, flagProbe) | flagIf(s.distinct, flagDistinct)
+		flagIf(s.late, flagLate) | flagIf(s.probe, flagProbe) | flagIf(s.distinct, flagDistinct) | flagIf(s.ofProbe, flagOfProbe)
 	b = binary.AppendUvarint(b, flags)
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
@@ -170,6 +173,7 @@ func parseStamp(text string) (s stamp, err error) {
 		flags := in.Next()
 		s.causeOnly, s.idempotent, s.reopen = flags&flagCauseOnly != 0, flags&flagIdempotent != 0, flags&flagReopen != 0
 		s.late, s.probe, s.distinct = flags&flagLate != 0, flags&flagProbe != 0, flags&flagDistinct != 0
+		s.ofProbe = flags&flagOfProbe != 0
 	}
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open
@@ -412,11 +416,13 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 		return c.ticket(ctx, to.callee(), query, deadline)
 	}
 	readOnly, idempotent := markersOf(query)
-	if r := liveRun(ctx); r != nil && !readOnly {
+	r := liveRun(ctx)
+	if r != nil && !readOnly {
 		return r.ticket(ctx, to.callee(), to.d.keepsReceipts(), query, deadline)
 	}
 	resends := to.d.saving == transactional && to.hasRows()
-	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
+	journaled := r != nil && r.log != nil && to.hasRows()
+	if !resends && !idempotent && !journaled { // the call is never resent, so there is no repeat to recognize
 		return nil, nil
 	}
 	from := to.caller()
@@ -427,6 +433,9 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 	t.pending = from.acksFor(to.node)
 	if t.pending != nil {
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
+	}
+	if journaled {
+		t.journal = r.journalOfRead(to.name(), placehook.ComparedValue(ctx, query))
 	}
 	t.seq, t.window = t.lane.begin(from)
 	return t, nil

@@ -61,6 +61,9 @@ func sentScopeOf(ctx context.Context, to target) (*sentScope, error) {
 		if err := r.ready(); err != nil {
 			return nil, err
 		}
+		r.mu.Lock()
+		r.mayChange(to.name())
+		r.mu.Unlock()
 		return &sentScope{id: r.sends, positions: &r.sent, trail: r.trail, ttl: r.lifetime(to.d.keepsReceipts()),
 			bucket: store.BucketOf(to.name()), request: r.request, run: r}, nil
 	}

@@ -27,7 +27,7 @@ func (internals) RequestContext(ctx context.Context, identify func() (placehook.
 		}
 		r.sends = digestOf("request", id.Key, id.User)
 		r.request = digestOf(id.Digest)
-		r.root = digestOf(r.sends, r.request)
+		r.root = r.sends // so another request with the key reaches the same receivers, which refuse it
 		r.option.key = id.Option
 		r.resumeRowless(ctx)
 		identified.Store(true)

@@ -40,6 +40,7 @@ func (r *workRun) resumeRowless(ctx context.Context) {
 // failRowless ends a run that has failed and is expected again.
 func (r *workRun) failRowless(ctx context.Context, err error) {
 	r.failed(err)
+	r.trail.Use() // so that Close returns the trail
 	if trail := calltrail.Outcomes(r.trail.Close()); trail != nil {
 		trailsOf(ctx).put(r.sends, trail, maxRowlessTrails)
 	}

@@ -16,8 +16,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
-	"github.com/banyan-go/banyan/internal/failure"
-	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -42,12 +40,7 @@ type workRun struct {
 
 	mu      sync.Mutex // taken before those of trail and log
 	numbers callNumbers
-	// These are the calls that have had no effect, and on whose outcomes nothing has been built yet. Any effect builds
-	// on a refusal. Only one at the same receiver builds on a reply, which is usually that of a read.
-	unchanged map[string][]*nestedCall // by receiver
-	refusals  []refusedCall
-	// builtUpon has the refusals on which this run has built.
-	builtUpon []refusedCall
+	outcomes
 }
 
 // workID is what all runs of some work have in common.
@@ -64,11 +57,6 @@ type workID struct {
 	// idsHaveTimes says that the times in a message are a part of its id, as 116a1a9d has it for jobs and steps.
 	idsHaveTimes bool
 	trail        *calltrail.Attempt
-}
-
-type refusedCall struct {
-	id  string
-	err error
 }
 
 // newStoredRun begins an attempt at a job or a step.
@@ -171,7 +159,7 @@ func seriesName(query any) string {
 
 func (n *nestedCall) causeOnlyStamp(idempotent bool) stamp {
 	s := n.stamp
-	s.causeOnly, s.idempotent = true, idempotent
+	s.causeOnly, s.idempotent, s.probe = true, idempotent, true
 	return s
 }
 
@@ -199,12 +187,11 @@ func (r *workRun) derive(to, message string, content reflect.Value, writes bool,
 	} else {
 		n.work = digestOf(r.id)
 	}
-	if n.retaken { // it polls, so this run knows the stored outcome
-		n.reopen = !r.trail.Keeps(n.contentID())
-	} else {
-		n.reopen = r.trail.Reopens(n.contentID())
+	repeat := r.trail.Repeat(n.contentID(), n.vacated)
+	n.reopen, n.probe = repeat == calltrail.Reopen, repeat == calltrail.Probe
+	if writes {
+		r.mayChange(to)
 	}
-	n.probe = !n.reopen
 	return n, nil
 }
 
@@ -219,13 +206,12 @@ func (r *workRun) callEnded(n *nestedCall, end callEnd) {
 	answered := r.numbers.end(n, end)
 	switch {
 	case answered && end.err != nil:
-		r.refusals = append(r.refusals, refusedCall{n.contentID(), end.err})
+		r.noteUnchanged(n, end.err)
 		if end.mayHaveChanged() {
 			r.trail.Use()
 		}
 	case answered && end.unchanged:
-		n.vacate(reflect.Value{})
-		r.noteUnchanged(n)
+		r.noteUnchanged(n, nil)
 	case end.mayHaveChanged():
 		r.build(n.to)
 		if answered {
@@ -246,49 +232,6 @@ func (r *workRun) noteSent(series string, f fingerprint) {
 	r.log.Sent(series, string(paths), f.digest)
 }
 
-// noteUnchanged is called with mu held.
-func (r *workRun) noteUnchanged(n *nestedCall) {
-	if n.retaken && n.series.listed[n.digest] {
-		return
-	}
-	if r.unchanged == nil {
-		r.unchanged = map[string][]*nestedCall{}
-	}
-	if n.series.listed == nil {
-		n.series.listed = map[string]bool{}
-	}
-	n.series.listed[n.digest] = true
-	n.message = reflect.Value{} // it may be large
-	r.unchanged[n.to] = append(r.unchanged[n.to], n)
-}
-
-// builtOn is called when the run may have an effect on a receiver.
-func (r *workRun) builtOn(to string) {
-	if r.batch || r.ready() != nil {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.build(to)
-}
-
-// build is builtOn with mu held.
-func (r *workRun) build(to string) {
-	r.trail.Use()
-	for _, refused := range r.refusals {
-		r.trail.Keep(refused.id)
-	}
-	r.builtUpon, r.refusals = append(r.builtUpon, r.refusals...), nil
-	for _, n := range r.unchanged[to] {
-		r.trail.Keep(n.contentID())
-		if n.series.vacant[n.digest].number == n.number { // an equal message is now another call
-			delete(n.series.vacant, n.digest)
-		}
-		delete(n.series.listed, n.digest)
-	}
-	delete(r.unchanged, to)
-}
-
 // end is called with the result of the work's function, before its trail is closed.
 func (r *workRun) end(ctx context.Context, err error) {
 	_, continues := continuationOf(err)
@@ -303,48 +246,10 @@ func (r *workRun) end(ctx context.Context, err error) {
 	}
 }
 
-// failed decides which calls without an effect the next run makes again.
-func (r *workRun) failed(err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	v := classify(err)
-	concluded := v.Class == failure.Refusal || v.Throttled
-	_ = guard.Call(func() { // an error may be of a type that cannot be a key
-		reported := countCauses(err)
-		met := map[error]int{}
-		for _, refused := range append(r.builtUpon, r.refusals...) {
-			met[refused.err]++
-			concluded = concluded || reported[refused.err] > 0
-		}
-		// Work that tries many calls, and reports those that were refused, has not built on them. Two refusals may be
-		// the same value, so all of them must be reported.
-		for _, refused := range r.builtUpon {
-			if reported[refused.err] >= met[refused.err] {
-				r.trail.Release(refused.id)
-			}
-		}
-	})
-	if concluded {
-		r.trail.Concluded()
-	}
-}
-
-// countCauses returns how often each error is in the tree of err.
-func countCauses(err error) map[error]int {
-	const limit = 1 << 16 // an error may wrap itself
-	counts := map[error]int{}
-	for queue, seen := []error{err}, 0; len(queue) > 0 && seen < limit; seen++ {
-		next := queue[0]
-		queue = append(queue[1:], failure.Wrapped(next)...)
-		if reflect.ValueOf(next).Comparable() {
-			counts[next]++
-		}
-	}
-	return counts
-}
-
 var errResumed = errors.New("its retry did not start from the top, so new messages may have been taken for repeats: " +
-	"return place.Continue after progress, or name each message with place.Once")
+	resumeRemedy)
+
+const resumeRemedy = "name each message with place.Once, or keep the cursor in an entity and return place.Continue after each step of it"
 
 // checkRestart reports work that has succeeded, but has not sent what its earlier attempts did.
 func (r *workRun) checkRestart(ctx context.Context) {
@@ -353,7 +258,7 @@ func (r *workRun) checkRestart(ctx context.Context) {
 	}
 	node := banyan.NodeOf(ctx)
 	logqueue.Of(node).Error("retry did not start from the top, and messages may be lost", "work", r.name, "id", r.id,
-		"remedy", "return place.Continue after progress, or name each message with place.Once")
+		"remedy", resumeRemedy)
 	if strict := nodelocal.Get[turn.Strict](node); strict != nil {
 		strict(fmt.Errorf("place: %s: %w", cmp.Or(r.name, r.id), errResumed))
 	}

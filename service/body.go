@@ -4,6 +4,7 @@ package service
 
 import (
 	"bytes"
+	"encoding/csv"
 	"encoding/json"
 	"encoding/json/jsontext"
 	jsonv2 "encoding/json/v2"
@@ -119,6 +120,9 @@ func (x *exchange) parseFailure(err error) string {
 			public.Err = e.Err
 		}
 		return public.Error()
+	}
+	if e, ok := errors.AsType[*csv.ParseError](err); ok && body.size > 0 { // it has no text of the input
+		return e.Error()
 	}
 	if e, ok := errors.AsType[*strconv.NumError](err); ok && x.contains(e.Num) {
 		return e.Error()

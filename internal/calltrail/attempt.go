@@ -44,21 +44,30 @@ type Save func(ctx context.Context, trail []byte) error
 type Attempt struct {
 	lifetime time.Duration
 	save     Save
+	// These are from the attempt before, and are not passed on.
+	asked  map[uint64]Repeat
+	waited bool
 
-	mu      sync.Mutex // a leaf
-	trail   trail
-	opened  int64 // until when the calls of this attempt are remembered at least; 0 before the first
-	saved   bool  // the open trail is stored
-	closed  bool  // a later attempt may own the stored trail
-	pending int   // calls under way
-	edited  bool  // trail differs from the stored one in more than its calls
+	mu         sync.Mutex // a leaf
+	trail      trail
+	opened     int64 // until when the calls of this attempt are remembered at least; 0 before the first
+	saved      bool  // the open trail is stored
+	closed     bool  // a later attempt may own the stored trail
+	pending    int   // calls under way
+	edited     bool  // trail differs from the stored one in more than its calls
+	remembered int   // counts the calls of Remember
 	// ofRound has the listed calls whose ids the next round does not use.
 	ofRound []uint64
 }
 
 // Resume begins an attempt. stored is empty for the first. lifetime is that of most of its receipts.
 func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
-	return &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
+	a := &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
+	a.asked, a.waited = a.trail.asked, a.trail.state&waited != 0
+	a.trail.asked = nil
+	a.trail.state &^= waited
+	a.edited = a.waited || len(a.asked) > 0
+	return a
 }
 
 // Expired returns an attempt that refuses every call.
@@ -107,7 +116,7 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 		a.opened = until
 		a.saved = false
 	}
-	saved := a.saved || a.closed
+	saved, remembered := a.saved || a.closed, a.remembered
 	a.mu.Unlock()
 
 	end = func(d Delivery) {
@@ -130,7 +139,7 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.saved = true
+	a.saved = a.saved || a.remembered == remembered
 	return end, nil
 }
 

@@ -2,27 +2,53 @@
 
 package calltrail
 
+import "maps"
+
 // A call that has changed nothing is made again in the next attempt, unless the work has built on its outcome. If a
-// card was declined and a wallet charged instead, the card must stay declined. The trail has these calls, and knows
-// whether an attempt that was cut off may have added others.
+// card was declined and a wallet charged instead, the card must stay declined. If a cursor was read and then advanced,
+// the retry must read the old one. The trail has these calls, and knows whether an attempt that was cut off may have
+// added others.
 
-// Reopens reports whether a call may take effect now if it had none in an earlier attempt.
-func (a *Attempt) Reopens(id string) bool {
-	a.mu.Lock()
-	sure := a.trail.state&unsure == 0
-	a.mu.Unlock()
-	return sure && !a.Keeps(id)
-}
+// Repeat is how a call without an effect is repeated. The values are stored.
+type Repeat uint8
 
-// Keeps reports whether an attempt is known to have built on the outcome of a call.
-func (a *Attempt) Keeps(id string) bool {
+const (
+	// Replay returns the stored outcome.
+	Replay Repeat = 1 + iota
+	// Probe returns a new reply, provided that the call again changes nothing.
+	Probe
+	// Reopen lets the call take effect.
+	Reopen
+)
+
+// Repeat returns how a call is repeated. polls says that this attempt has made it before, and built nothing on it.
+func (a *Attempt) Repeat(id string, polls bool) Repeat {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return len(a.trail.kept) > 0 && (a.trail.keepsAll() || a.trail.kept[hashOf(id)])
+	t := &a.trail
+	repeat := Reopen
+	if len(t.kept)+len(a.asked) > 0 {
+		hash := hashOf(id)
+		if asked, ok := a.asked[hash]; ok {
+			return asked
+		}
+		if kept, ok := t.kept[hash]; ok {
+			repeat = kept
+		}
+	}
+	if t.keepsAll() || t.state&unsure != 0 && !polls {
+		repeat = Replay
+	}
+	if repeat == Replay && a.waited { // the work may be waiting for another reply
+		return Probe
+	}
+	return repeat
 }
 
-// Keep records that the attempt has built on the outcome of a call.
-func (a *Attempt) Keep(id string) { a.edit(func(t *trail) { t.keep(hashOf(id)) }) }
+// Keep records that the attempt has built on the outcome of a call, which is then repeated at most as given.
+func (a *Attempt) Keep(id string, repeat Repeat) {
+	a.edit(func(t *trail) { t.keep(hashOf(id), repeat) })
+}
 
 // Release undoes Keep, because the attempt has failed with the outcome of the call.
 func (a *Attempt) Release(id string) {
@@ -33,17 +59,64 @@ func (a *Attempt) Release(id string) {
 	})
 }
 
+// Ask records that the attempt has ended by its own decision, and built nothing on a call. An attempt that was cut off
+// had the same outcomes, and so got no further. The next attempt, and only that, repeats the call as given.
+func (a *Attempt) Ask(id string, repeat Repeat) {
+	a.edit(func(t *trail) {
+		hash := hashOf(id)
+		if _, kept := t.kept[hash]; kept || t.state&unsure == 0 || len(t.asked) >= maxCalls {
+			return
+		}
+		if t.asked == nil {
+			t.asked = map[uint64]Repeat{}
+		}
+		t.asked[hash] = repeat
+	})
+}
+
+// Wait records that the attempt has asked to be run again later. The next one gets new replies to all reads.
+func (a *Attempt) Wait() {
+	a.edit(func(t *trail) {
+		t.state |= waited
+		t.reads = nil
+	})
+}
+
 // Use records that the attempt may have had an effect.
 func (a *Attempt) Use() { a.edit(func(t *trail) { t.state |= used }) }
 
-// Concluded records that the attempt has ended by its own decision, and not by an outage. It got the same outcomes as
-// any that was cut off, so that one got no further.
-func (a *Attempt) Concluded() {
+// Read returns what Remember has recorded for a read, or nil.
+func (a *Attempt) Read(id string) []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.edited = a.edited || a.trail.state&unsure != 0
-	a.trail.state &^= unsure
+	if len(a.trail.reads) == 0 {
+		return nil
+	}
+	return a.trail.reads[hashOf(id)]
 }
+
+// Remember records the outcome of a read that leaves no receipt. The next Call stores it. It does nothing if the reads
+// would exceed MaxReadsSize.
+func (a *Attempt) Remember(id string, outcome []byte) {
+	a.edit(func(t *trail) {
+		size := len(outcome)
+		for stored := range maps.Values(t.reads) {
+			size += len(stored) + readOverhead
+		}
+		if size > MaxReadsSize {
+			return
+		}
+		if t.reads == nil {
+			t.reads = map[uint64][]byte{}
+		}
+		t.reads[hashOf(id)] = outcome
+		a.saved = false
+		a.remembered++
+	})
+}
+
+// Forget undoes Remember.
+func (a *Attempt) Forget(id string) { a.edit(func(t *trail) { delete(t.reads, hashOf(id)) }) }
 
 // Epoch is part of the ids of all that the attempt sends.
 func (a *Attempt) Epoch() uint64 {
@@ -67,16 +140,18 @@ func (a *Attempt) OfRound(id string) {
 func (a *Attempt) EndRound() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.trail.state == 0 && a.pending == 0 && len(a.ofRound) == 0 {
+	t := &a.trail
+	if t.state == 0 && a.pending == 0 && len(a.ofRound) == 0 {
 		return
 	}
-	if a.trail.state&used != 0 || a.pending > 0 {
-		a.trail.epoch++
+	if t.state&used != 0 || a.pending > 0 {
+		t.epoch++
 	}
 	for _, hash := range a.ofRound {
-		delete(a.trail.calls, hash)
+		delete(t.calls, hash)
 	}
-	a.trail.state, a.trail.kept, a.edited = 0, nil, true
+	t.state, t.kept, t.reads = 0, nil, nil
+	a.edited = true
 }
 
 func (a *Attempt) edit(change func(*trail)) {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -16,6 +17,10 @@ const (
 	maxCalls = 4096
 	// maxCarried bounds the calls that a job takes into its next round.
 	maxCarried = 64
+
+	// MaxReadsSize bounds the outcomes that a trail holds. Each counts readOverhead more.
+	MaxReadsSize = 64 << 10
+	readOverhead = 16
 )
 
 // trail is stored as varints: others, and then pairs of a hash and a value. The value of a call is its time, in Unix
@@ -23,7 +28,11 @@ const (
 type trail struct {
 	calls map[uint64]int64
 	// kept has the calls without an effect on whose outcome the work has built.
-	kept map[uint64]bool
+	kept map[uint64]Repeat
+	// asked has those that the next attempt makes again, although the trail is unsure.
+	asked map[uint64]Repeat
+	// reads has the outcomes of reads that the work has built on, and that have no receipts.
+	reads map[uint64][]byte
 	// epoch counts the rounds that have sent something.
 	epoch uint64
 	state state
@@ -39,12 +48,18 @@ const (
 	unsure state = 1 << iota
 	// used says that an attempt may have had an effect.
 	used
+	// waited says that the last attempt has asked to be run again later.
+	waited
 )
 
 const (
 	epochHash = 0
 	stateHash = 1
-	keptValue = 1
+	// readsHash has the reads, seven bytes to a value.
+	readsHash = 2
+	// The value of a kept call is its Repeat, and that of one that is asked for askedValue more.
+	askedValue = 4
+	firstTime  = 2 * askedValue
 )
 
 func hashOf(id string) uint64 {
@@ -67,19 +82,58 @@ func decode(stored []byte) trail {
 	if len(numbers) > 0 {
 		t.others = int64(numbers[0])
 	}
+	var reads []byte
 	for i := 2; i < len(numbers); i += 2 {
 		switch hash, value := numbers[i-1], numbers[i]; {
 		case hash == epochHash:
 			t.epoch = value
 		case hash == stateHash:
 			t.state = state(value)
-		case value == keptValue:
-			t.keep(hash)
+		case hash == readsHash:
+			reads = append(reads, binary.BigEndian.AppendUint64(nil, value)[1:]...)
+		case value < askedValue:
+			t.keep(hash, Repeat(value))
+		case value < firstTime:
+			if t.asked == nil {
+				t.asked = map[uint64]Repeat{}
+			}
+			t.asked[hash] = Repeat(value - askedValue)
 		default:
 			t.calls[hash] = int64(value)
 		}
 	}
+	t.reads = decodeReads(reads)
 	return t
+}
+
+// The reads are stored as their checksum, and then the hash, length and bytes of each. 116a1a9d keeps only the last
+// value, which has no checksum.
+func encodeReads(reads map[uint64][]byte) []byte {
+	if len(reads) == 0 {
+		return nil
+	}
+	var list []byte
+	for _, hash := range slices.Sorted(maps.Keys(reads)) {
+		list = binary.AppendUvarint(binary.AppendUvarint(list, hash), uint64(len(reads[hash])))
+		list = append(list, reads[hash]...)
+	}
+	list = append(list, make([]byte, 7-(len(list)+crc32.Size)%7)...)
+	return append(binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(list)), list...)
+}
+
+func decodeReads(stored []byte) map[uint64][]byte {
+	if len(stored) < crc32.Size || binary.BigEndian.Uint32(stored) != crc32.ChecksumIEEE(stored[crc32.Size:]) {
+		return nil
+	}
+	reads := map[uint64][]byte{}
+	for list := stored[crc32.Size:]; ; {
+		hash, n := binary.Uvarint(list)
+		size, m := binary.Uvarint(list[max(n, 0):])
+		if n <= 0 || m <= 0 || size == 0 || size > uint64(len(list)-n-m) { // the padding
+			return reads
+		}
+		reads[hash], list = list[n+m:][:size], list[n+m:][size:]
+	}
 }
 
 func (t trail) encode() []byte {
@@ -95,18 +149,24 @@ func (t trail) encode() []byte {
 		add(hash, uint64(t.calls[hash]))
 	}
 	for _, hash := range slices.Sorted(maps.Keys(t.kept)) {
-		add(hash, keptValue)
+		add(hash, uint64(t.kept[hash]))
+	}
+	for _, hash := range slices.Sorted(maps.Keys(t.asked)) {
+		add(hash, askedValue+uint64(t.asked[hash]))
+	}
+	for chunk := range slices.Chunk(encodeReads(t.reads), 7) {
+		add(readsHash, binary.BigEndian.Uint64(append([]byte{1}, chunk...)))
 	}
 	return stored
 }
 
 // keep adds a call to kept. If that is full, all calls count as kept: see keepsAll.
-func (t *trail) keep(hash uint64) {
+func (t *trail) keep(hash uint64, repeat Repeat) {
 	if t.kept == nil {
-		t.kept = map[uint64]bool{}
+		t.kept = map[uint64]Repeat{}
 	}
 	if !t.keepsAll() {
-		t.kept[hash] = true
+		t.kept[hash] = min(repeat, cmp.Or(t.kept[hash], repeat))
 	}
 }
 
@@ -136,10 +196,10 @@ func Unknown() []byte { return trail{state: unsure}.encode() }
 // Outcomes returns a trail without its calls, or nil if that says no more than Unknown.
 func Outcomes(stored []byte) []byte {
 	t := decode(stored)
-	if len(stored) == 0 || t.state&unsure != 0 && len(t.kept) == 0 {
+	if t.state&waited == 0 && len(t.kept)+len(t.asked) == 0 {
 		return nil
 	}
-	return trail{kept: t.kept, state: t.state}.encode()
+	return trail{kept: t.kept, asked: t.asked, state: t.state}.encode()
 }
 
 // NextRound returns the trail for the next round of a job that continues. Such a job may make new calls for ever, so
