@@ -61,7 +61,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkReads, a.checkQueries, a.checkLogs, a.checkGaps,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
-		a.checkTransactions, a.checkRounds, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
+		a.checkTransactions, a.checkRounds, a.checkNewIDs, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
 	} {
 		check()
 	}

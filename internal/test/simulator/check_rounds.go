@@ -61,6 +61,25 @@ func (a *analysis) checkRounds() {
 	}
 }
 
+// checkNewIDs checks that place.NewID returns the same id throughout a round, and another one in the next.
+func (a *analysis) checkNewIDs() {
+	for _, t := range a.tokens() {
+		attempts := slices.DeleteFunc(slices.Clone(a.byToken[t]), func(e *execution) bool { return e.newID == "" })
+		if len(attempts) < 2 || len(a.restores) > 0 || !a.isSingle(t) {
+			continue
+		}
+		unsure := false // a round may have ended at any time since
+		for i, next := range attempts[1:] {
+			e := attempts[i]
+			unsure = unsure || e.continues() && !a.isStored(e)
+			if !unsure && (next.newID != e.newID) != e.continues() {
+				a.report(unstableID, append(a.factsOf(t), "NewID"), "%v has got %s and ended in %v, and %v has got %s",
+					e, e.newID, e.err, next, next.newID)
+			}
+		}
+	}
+}
+
 // certainCopies returns how often a token has certainly taken effect.
 func (a *analysis) certainCopies(e *effect) (n int) {
 	switch e.op.Do {

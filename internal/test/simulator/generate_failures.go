@@ -44,6 +44,11 @@ func (g *generator) billing(depth int) []*Op {
 
 // addUnordered lets jobs and steps send several messages to one receiver, in another order in each retry.
 func (g *generator) addUnordered() {
+	for a := range g.scenario.actions() {
+		if a.Do == deployCommand && (a.Build.Shape == Original) != (g.scenario.First.Shape == Original) {
+			return // a message with other fields is recognized only in its own position, and refused in any other
+		}
+	}
 	p := newPlan(g.scenario)
 	for _, op := range slices.Collect(g.scenario.ops()) {
 		if op.Do != Enqueue && op.Do != Activity || len(op.Outcomes) == 0 || op.has(Always) {

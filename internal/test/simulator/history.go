@@ -139,6 +139,7 @@ type execution struct {
 	// contextEnded means that the context of a job, a step or the consumer was done when it returned.
 	contextEnded bool
 	deadline     Duration // of the context of a job or a step
+	newID        string   // the first result of place.NewID in a job or a step, or ""
 	meaning               // of err
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool

@@ -42,7 +42,12 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	w := n.w
 	carried := carriedBy(ctx)
 	deadline, _ := ctx.Deadline()
+	var newID string
+	if w.scenario.Limits.Positions == 0 { // it would take one
+		newID = place.NewID(ctx)
+	}
 	w.locked(func() {
+		e.newID = newID
 		w.checkCarried(e, carried)
 		e.deadline = Duration(deadline.Sub(firstStep))
 	})
