@@ -277,7 +277,7 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		return found, waits, err
 	}
 	found, err = l.receiptOf("", &c.stamp)
-	if position := c.position(); err == nil && c.rank > 0 && !c.isOwn(found) {
+	if position := c.position(); err == nil && c.rank > 0 && !c.isOwn(found) && (!c.first || found.Outcome != nil) {
 		found, err = l.findElsewhere(c, found)
 		c.moved = c.position() != position
 		if err == nil && c.moved {

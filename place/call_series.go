@@ -73,9 +73,6 @@ type nestedCall struct {
 func newNestedCall(to string, content reflect.Value, writes bool) *nestedCall {
 	n := &nestedCall{to: to, writes: writes, began: time.Now(), message: content}
 	n.sort = stampDerived
-	if content.IsValid() {
-		n.fingerprint = nestedFingerprint(content)
-	}
 	return n
 }
 

@@ -159,6 +159,9 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 	}
 	a, now := c.a, c.a.clock().Now()
 	n := newNestedCall(to, content, writes)
+	if content.IsValid() {
+		n.fingerprint = nestedFingerprint(content)
+	}
 	n.cause, n.ttl = c, max(time.Until(c.until), time.Until(deadline)+clockSkew)
 	id, legacy := c.id(), c.legacyID()
 

@@ -210,6 +210,15 @@ func nestedFingerprint(message reflect.Value) fingerprint {
 	return fingerprint{digest, d.encode()}
 }
 
+// runFingerprint is nestedFingerprint for a call of a workRun, whose receipts all have a detail.
+func runFingerprint(message reflect.Value) fingerprint {
+	content, err := codec.Content(message, false)
+	if err != nil {
+		return fingerprint{}
+	}
+	return fingerprint{digestOf(string(content)), detail{columns: columnsOf(message, "", false)}.encode()}
+}
+
 // messageName is the same in all builds for a registered message.
 func messageName(t reflect.Type) string {
 	if name, ok := typereg.StoredName(t); ok {

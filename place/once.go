@@ -68,6 +68,7 @@ type stamp struct {
 	late       bool // the call itself may run again, but the receipts of its nested calls may have expired
 	probe      bool // a call that has changed nothing is made again, but must again change nothing: see activation_probe.go
 	ofProbe    bool // a probe makes the call, which must not take effect even if it is new
+	first      bool // no earlier attempt of the work has made a call, so none can have had this one at another position
 	distinct   bool // another message at the same position is another call, and is not refused
 
 	// rank is the position of a derived call among those of its series with an equal message, or 0 if it is not known.
@@ -106,6 +107,7 @@ const (
 	flagProbe
 	flagDistinct
 	flagOfProbe
+	flagFirst
 )
 
 func (s *stamp) encode() string {
@@ -120,7 +122,8 @@ func (s *stamp) encode() string {
 		}
 	}
 	flags := flagIf(s.causeOnly, flagCauseOnly) | flagIf(s.idempotent, flagIdempotent) | flagIf(s.reopen, flagReopen) |
-		flagIf(s.late, flagLate) | flagIf(s.probe, flagProbe) | flagIf(s.distinct, flagDistinct) | flagIf(s.ofProbe, flagOfProbe)
+		flagIf(s.late, flagLate) | flagIf(s.probe, flagProbe) | flagIf(s.distinct, flagDistinct) |
+		flagIf(s.ofProbe, flagOfProbe) | flagIf(s.first, flagFirst)
 	b = binary.AppendUvarint(b, flags)
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
@@ -173,7 +176,7 @@ func parseStamp(text string) (s stamp, err error) {
 		flags := in.Next()
 		s.causeOnly, s.idempotent, s.reopen = flags&flagCauseOnly != 0, flags&flagIdempotent != 0, flags&flagReopen != 0
 		s.late, s.probe, s.distinct = flags&flagLate != 0, flags&flagProbe != 0, flags&flagDistinct != 0
-		s.ofProbe = flags&flagOfProbe != 0
+		s.ofProbe, s.first = flags&flagOfProbe != 0, flags&flagFirst != 0
 	}
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open

@@ -169,6 +169,9 @@ func (r *workRun) derive(to, message string, content reflect.Value, writes bool,
 		return nil, err
 	}
 	n := newNestedCall(to, content, writes)
+	if content.IsValid() {
+		n.fingerprint = runFingerprint(content)
+	}
 	n.run, n.ttl = r, max(r.lifetime(defaultRetention), time.Until(deadline)+clockSkew)
 	n.fingerprint = n.within(r.request)
 
@@ -181,7 +184,7 @@ func (r *workRun) derive(to, message string, content reflect.Value, writes bool,
 		return nil, err
 	}
 	n.origin = digestOf(r.root, strconv.FormatUint(r.trail.Epoch(), 10), to, message, strconv.Itoa(n.number))
-	n.instance = r.instance
+	n.instance, n.first = r.instance, r.trail.IsFirst()
 	if r.request != "" {
 		n.stableID = n.id
 	} else {

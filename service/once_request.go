@@ -10,6 +10,7 @@ import (
 	"hash"
 	"io"
 	"maps"
+	"mime"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -35,8 +36,11 @@ type keyedRequest struct {
 	hash     hash.Hash // of the head and the body
 	bodyHash hash.Hash
 	hashed   int64
-	ahead    bytes.Buffer // hashed, but not read by the handler yet
-	err      error        // of the last read of body
+	// boundary is that of a multipart body, or empty. A client picks another for each attempt, so it is not hashed.
+	// unhashed is the end of what has been read, with which a boundary may begin.
+	boundary, unhashed []byte
+	ahead              bytes.Buffer // hashed, but not read by the handler yet
+	err                error        // of the last read of body
 
 	mu      sync.Mutex
 	sum     string              // "" until the whole body is hashed
@@ -67,6 +71,9 @@ var volatileHeaders = []string{
 // describeHead returns a request whose body is not known.
 func describeHead(r *http.Request) *keyedRequest {
 	k := &keyedRequest{declared: r.ContentLength, hash: sha256.New(), bodyHash: sha256.New()}
+	if kind, params, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err == nil && strings.HasPrefix(kind, "multipart/") {
+		k.boundary = []byte(params["boundary"])
+	}
 	host := (&url.URL{Host: r.Host}).Hostname() // a name may select a tenant, but an address only selects a node
 	if _, err := netip.ParseAddr(host); err == nil {
 		host = ""
@@ -75,7 +82,11 @@ func describeHead(r *http.Request) *keyedRequest {
 	k.anonymousHead = sha256.Sum256(head)
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		if !slices.Contains(volatileHeaders, name) {
-			head = fmt.Appendf(head, "%q %q\n", name, strings.Join(r.Header[name], "\n"))
+			value := strings.Join(r.Header[name], "\n")
+			if name == "Content-Type" && len(k.boundary) > 0 {
+				value = strings.Replace(value, string(k.boundary), "", 1)
+			}
+			head = fmt.Appendf(head, "%q %q\n", name, value)
 		}
 	}
 	k.head = sha256.Sum256(head)
@@ -112,8 +123,7 @@ func (k *keyedRequest) read(p []byte) (n int, _ error) {
 		return 0, k.err
 	}
 	n, k.err = k.body.Read(p)
-	k.hash.Write(p[:n])
-	k.bodyHash.Write(p[:n])
+	k.addToHashes(p[:n])
 	k.hashed += int64(n)
 	// In another server, a middleware may have read a part of the body before.
 	whole := k.hashed == k.declared || k.declared < 0 && (k.hashed > 0 || !k.x.foreign)
@@ -124,6 +134,31 @@ func (k *keyedRequest) read(p []byte) (n int, _ error) {
 		k.bodySum = string(k.bodyHash.Sum(nil))
 	}
 	return n, k.err
+}
+
+// addToHashes is called with reading held, after err is set.
+func (k *keyedRequest) addToHashes(data []byte) {
+	hashes := io.MultiWriter(k.hash, k.bodyHash)
+	if len(k.boundary) == 0 {
+		_, _ = hashes.Write(data) // a hash does not fail
+		return
+	}
+	delimiter := append([]byte("--"), k.boundary...)
+	rest := append(k.unhashed, data...)
+	for {
+		before, after, found := bytes.Cut(rest, delimiter)
+		if !found {
+			break
+		}
+		_, _ = fmt.Fprintf(hashes, "%s--boundary", before)
+		rest = after
+	}
+	end := len(rest)
+	if k.err == nil {
+		end = max(end-len(delimiter), 0)
+	}
+	_, _ = hashes.Write(rest[:end])
+	k.unhashed = slices.Clone(rest[end:])
 }
 
 func (k *keyedRequest) Close() error {

@@ -44,6 +44,7 @@ type Save func(ctx context.Context, trail []byte) error
 type Attempt struct {
 	lifetime time.Duration
 	save     Save
+	first    bool
 	// These are from the attempt before, and are not passed on.
 	asked  map[uint64]Repeat
 	waited bool
@@ -63,6 +64,7 @@ type Attempt struct {
 // Resume begins an attempt. stored is empty for the first. lifetime is that of most of its receipts.
 func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
 	a := &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
+	a.first = len(stored) == 0
 	a.asked, a.waited = a.trail.asked, a.trail.state&waited != 0
 	a.trail.asked = nil
 	a.trail.state &^= waited
@@ -72,6 +74,9 @@ func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
 
 // Expired returns an attempt that refuses every call.
 func Expired() *Attempt { return &Attempt{trail: trail{others: 1}} }
+
+// IsFirst reports whether no earlier attempt has made a call.
+func (a *Attempt) IsFirst() bool { return a.first }
 
 // Lifetime returns the argument of Resume.
 func (a *Attempt) Lifetime() time.Duration { return a.lifetime }
