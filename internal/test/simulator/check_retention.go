@@ -30,7 +30,11 @@ func (a *analysis) outlivedReceipt(op *Op) bool {
 	if cause == nil || cause.Do != Append || len(made) < 2 {
 		return false
 	}
-	return made[len(made)-1].period.to-made[0].period.from >= a.scenario.retention()
+	kept := a.scenario.retention()
+	if op.has(Natural) { // nothing ties its receipt to the entry
+		kept = min(kept, a.scenario.keepsReceipts(op.To))
+	}
+	return made[len(made)-1].period.to-made[0].period.from >= kept
 }
 
 // checkRefusals checks that Banyan refuses only what it can no longer do safely, and with the documented errors.
