@@ -38,12 +38,13 @@ func (t *ticket) bindKey(ctx context.Context, to target) (err error) {
 		t.work, t.workTTL = c.work, max(time.Until(c.until), c.workTTL)
 		ownID = turnIDOf(c.a.name, c.id())
 		trail, err = c.loadTrail()
-	} else if entry := entryIn(ctx, t.id); entry != "" { // an entry has no row for a trail
-		t.work, t.workTTL = digestOf(entry), internals{}.ReceiptLifetime(ctx, retry.Policy{}, 1)
-		ownID = entry
-	} else if r := runOf(ctx); r != nil && r.log != nil {
+	} else if r := runOf(ctx); r != nil && r.id != "" {
 		t.work, t.workTTL = digestOf(r.id), r.trail.Lifetime()
 		ownID, trail = r.id, r.trail
+	}
+	if entry := entryIn(ctx, t.id); entry != "" { // also in a batch
+		t.work, t.workTTL = digestOf(entry), max(t.workTTL, internals{}.ReceiptLifetime(ctx, retry.Policy{}, 1))
+		ownID = entry
 	}
 	if err != nil || t.work == "" {
 		return err

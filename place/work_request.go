@@ -29,7 +29,7 @@ func (internals) RequestContext(ctx context.Context, identify func() (placehook.
 		r.request = digestOf(id.Digest)
 		r.root = r.sends // so another request with the key reaches the same receivers, which refuse it
 		r.option.key = id.Option
-		r.resumeRowless(ctx)
+		r.resumeRowless(ctx, nil)
 		identified.Store(true)
 		return nil
 	})

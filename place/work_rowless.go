@@ -13,10 +13,12 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/logs"
 )
 
-// A log entry and a request have no row for a trail, so a node remembers those of the runs that have failed on it. A
-// run that finds none gets all stored outcomes. If it fails because of one, the next run on that node asks again.
+// A log entry and a request store no trail before they send, so a node remembers the outcomes of the runs that have
+// failed on it. A run that finds none gets all stored outcomes. If it fails because of one, the next run on that node
+// asks again. The hold of an entry stores its calls, so that a late retry is refused.
 
 // rowlessTrails has them by workID.sends.
 type rowlessTrails struct{ recentMap[string, []byte] }
@@ -27,23 +29,28 @@ func trailsOf(ctx context.Context) *rowlessTrails {
 	return nodelocal.Shared[rowlessTrails](banyan.NodeOf(ctx))
 }
 
-// resumeRowless sets the trail of a run whose ids are set.
-func (r *workRun) resumeRowless(ctx context.Context) {
+// resumeRowless sets the trail of a run whose ids are set. calls is a stored trail, or empty.
+func (r *workRun) resumeRowless(ctx context.Context, calls []byte) {
 	stored := trailsOf(ctx).take(r.sends)
 	if stored == nil {
 		stored = calltrail.Unknown()
+	}
+	if len(calls) > 0 {
+		stored = calltrail.WithCalls(stored, calls)
 	}
 	lifetime := internals{}.ReceiptLifetime(ctx, retry.Policy{}, 2)
 	r.trail = calltrail.Resume(stored, lifetime, func(context.Context, []byte) error { return nil })
 }
 
-// failRowless ends a run that has failed and is expected again.
-func (r *workRun) failRowless(ctx context.Context, err error) {
+// failRowless ends a run that has failed and is expected again. It returns its trail.
+func (r *workRun) failRowless(ctx context.Context, err error) []byte {
 	r.failed(err)
 	r.trail.Use() // so that Close returns the trail
-	if trail := calltrail.Outcomes(r.trail.Close()); trail != nil {
-		trailsOf(ctx).put(r.sends, trail, maxRowlessTrails)
+	trail := r.trail.Close()
+	if outcomes := calltrail.Outcomes(trail); outcomes != nil {
+		trailsOf(ctx).put(r.sends, outcomes, maxRowlessTrails)
 	}
+	return trail
 }
 
 // runEntry calls the function of a consumer with one entry. An entry that has the id of an earlier one, and another
@@ -52,10 +59,14 @@ func runEntry(ctx context.Context, consumer, id, cursor string, run func(context
 	r := &workRun{name: consumerJob(consumer), id: id, root: digestOf(consumerPrefix, consumer, id)}
 	r.instance = deriveID(cursor)[:instanceLength]
 	r.sends = digestOf(r.root, cursor)
-	r.resumeRowless(ctx)
+	held := logs.TrailOf(ctx)
+	if held == nil || string(held.Entry) != cursor {
+		held = &logs.Trail{}
+	}
+	r.resumeRowless(ctx, []byte(held.Calls))
 	err := run(turn.WithCause(ctx, r))
 	if err != nil {
-		r.failRowless(ctx, err)
+		held.Calls = string(r.failRowless(ctx, err))
 	}
 	return err
 }

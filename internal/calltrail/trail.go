@@ -202,6 +202,13 @@ func Outcomes(stored []byte) []byte {
 	return trail{kept: t.kept, asked: t.asked, state: t.state}.encode()
 }
 
+// WithCalls returns a result of Outcomes or Unknown, with the calls of another trail.
+func WithCalls(outcomes, calls []byte) []byte {
+	t, other := decode(outcomes), decode(calls)
+	t.calls, t.others = other.calls, other.others
+	return t.encode()
+}
+
 // NextRound returns the trail for the next round of a job that continues. Such a job may make new calls for ever, so
 // only those that are listed can be refused.
 func NextRound(stored []byte) []byte {

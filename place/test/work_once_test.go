@@ -371,6 +371,32 @@ func TestConsumerSendsOncePerEntry(t *testing.T) {
 	}, baskets, consumer, servicetest.FewShards())
 }
 
+func TestLateRetryOfAnEntryIsRefused(t *testing.T) {
+	var refused atomic.Bool
+	consumer := basketOrders.Consume("points", func(ctx context.Context, _ []place.Logged[string]) error {
+		err := addItem(ctx, "points", "x")
+		refused.Store(errors.Is(err, banyan.ErrReplyLost))
+		return place.Permanent(errors.Join(err, errMailDown))
+	})
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		_, err := onBasket(c.On(0), "a", "order", "")
+		must(t, err)
+		for range 2 {
+			c.Pass(35 * 24 * time.Hour)
+			letters := allDeadLetters(t, c)
+			if len(letters) != 1 {
+				t.Fatalf("got the dead letters %+v", letters)
+			}
+			must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letters[0].ID))
+			c.Pass(time.Minute)
+			if !refused.Load() {
+				t.Error("the call was not refused")
+			}
+		}
+		expectItems(t, c, "points", "x")
+	}, baskets, consumer, servicetest.FewShards())
+}
+
 func TestEachRoundOfAJobIsNewWork(t *testing.T) {
 	var attempts atomic.Int32
 	job := place.Jobs("drip", func(ctx context.Context, key string) error {

@@ -29,6 +29,22 @@ type batch struct {
 	parts   []part
 	// crashes is not 0 if the batch is one entry whose latest crash has not been decided on.
 	crashes int
+	trail   Trail
+}
+
+// Trail has what the attempts at the first entry of a batch have sent. The consumer's function may replace Calls. If the
+// entry fails, its hold stores them.
+type Trail struct {
+	Entry store.Seq
+	Calls string
+}
+
+type trailKey struct{}
+
+// TrailOf returns the Trail of the batch of ctx, or nil. It must not be used after the consumer's function has returned.
+func TrailOf(ctx context.Context) *Trail {
+	t, _ := ctx.Value(trailKey{}).(*Trail)
+	return t
 }
 
 // part is what a batch has of one shard.
@@ -61,6 +77,12 @@ func (b *batch) take(r *reading, h *hold, entries []store.LogEntry, limit int) (
 		full = suspect && p.count+len(b.parts) > 0
 		if full {
 			break
+		}
+		if len(b.entries) == 0 {
+			b.trail.Entry = e.Seq
+			if h != nil && h.TrailOf == e.Seq {
+				b.trail.Calls = h.Trail
+			}
 		}
 		b.entries = append(b.entries, e)
 		if suspect && (h == nil && progress.Deaths > 1 || h != nil && h.crashed) {
@@ -101,7 +123,7 @@ func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, retry.Setb
 	if batch.crashes > 0 {
 		return attemptFailed, retry.Crash
 	}
-	call, cancel := context.WithCancel(ctx)
+	call, cancel := context.WithCancel(context.WithValue(ctx, trailKey{}, &batch.trail))
 	defer cancel()
 	var notes []<-chan error
 	var clearing sync.WaitGroup

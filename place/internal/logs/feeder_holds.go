@@ -39,7 +39,7 @@ func (f *Feeder) setAside(batch *batch, s retry.Setback, took time.Duration) boo
 	r.holds[e.Key] = h
 	f.setHolding(r.b, true)
 	r.b.mu.Unlock()
-	if f.recordFailure(r, h, e, s, took) == nil {
+	if f.recordFailure(r, h, batch, s, took) == nil {
 		return true
 	}
 	// Without the row, the next holder would skip the key's entries.
@@ -49,9 +49,9 @@ func (f *Feeder) setAside(batch *batch, s retry.Setback, took time.Duration) boo
 	return false
 }
 
-// recordFailure stores the failure of the next entry of a hold.
-func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s retry.Setback, took time.Duration) error {
-	now := f.kind.Clock.Now()
+// recordFailure stores the failure of a batch that has only the next entry of a hold.
+func (f *Feeder) recordFailure(r *reading, h *hold, batch *batch, s retry.Setback, took time.Duration) error {
+	e, now := batch.entries[0], f.kind.Clock.Now()
 	var rows store.ConsumerRows
 	r.b.mu.Lock()
 	if e.Seq <= h.Progress.After { // an operator has skipped it meanwhile
@@ -75,6 +75,7 @@ func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s retry.Se
 	h.At = e.At
 	h.Attempts = next.Failures
 	h.Error = s.Text
+	h.Trail, h.TrailOf = batch.trail.Calls, e.Seq
 	h.FirstFailed = next.FirstFailed
 	h.BlockedSince = next.BlockedSince
 	h.Failed = now.UnixMicro()
@@ -189,7 +190,7 @@ func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
 		h.size.failed(len(batch.entries), time.Since(began))
 		return true
 	}
-	_ = f.recordFailure(r, h, batch.entries[0], setback, time.Since(began)) // the next holder makes one more attempt
+	_ = f.recordFailure(r, h, &batch, setback, time.Since(began)) // the next holder makes one more attempt
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !h.Dead && h.Attempts > 0 {

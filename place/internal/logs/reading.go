@@ -152,7 +152,8 @@ func (r *reading) forgive(h *hold, rows *store.ConsumerRows) {
 	if h.Listed {
 		rows.SetLetter(r.letter(h), false)
 	}
-	h.Hold = store.Hold{Log: h.Log, Consumer: h.Consumer, Key: h.Key, Progress: h.Progress, At: h.At}
+	h.Hold = store.Hold{Log: h.Log, Consumer: h.Consumer, Key: h.Key, Progress: h.Progress, At: h.At,
+		Trail: h.Trail, TrailOf: h.TrailOf}
 }
 
 // release returns a key to the feed.
