@@ -22,7 +22,6 @@ import (
 	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -423,9 +422,11 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 	if r != nil && !readOnly {
 		return r.ticket(ctx, to.callee(), to.d.keepsReceipts(), query, deadline)
 	}
+	if r != nil && r.id != "" { // a request may read before it knows its user
+		return r.readTicket(ctx, to.callee(), query, deadline)
+	}
 	resends := to.d.saving == transactional && to.hasRows()
-	journaled := r != nil && r.log != nil && to.hasRows()
-	if !resends && !idempotent && !journaled { // the call is never resent, so there is no repeat to recognize
+	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
 		return nil, nil
 	}
 	from := to.caller()
@@ -436,9 +437,6 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 	t.pending = from.acksFor(to.node)
 	if t.pending != nil {
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
-	}
-	if journaled {
-		t.journal = r.journalOfRead(to.name(), placehook.ComparedValue(ctx, query))
 	}
 	t.seq, t.window = t.lane.begin(from)
 	return t, nil

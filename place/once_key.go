@@ -37,6 +37,7 @@ import (
 // What a job, step, log entry, turn or request with an Idempotency-Key sends takes effect once without a key. Use one
 // there for a message that a retry may send for the first time, in place of another.
 //
+// The key of a post lasts for at least seven days.
 // [Post] does not wait for the receiver, so a post that reuses a key with a different message becomes a [DeadLetter].
 // In a turn, a job cannot have a key: use [Named].
 func Once(id string) OnceOption {

@@ -4,10 +4,12 @@ package place
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"reflect"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/usersql"
@@ -70,19 +72,30 @@ func (r *txRow) wrapKey(ctx context.Context) error {
 		return err
 	}
 	_ = keyed.End(nil) // it returns its argument
-	return wrapOnce(&r.item, keyed.encode())
+	return r.wrap(keyed)
+}
+
+// wrap gives the post the stamp of its ticket. All copies of a user's post are one piece of work, so that the second
+// does not repeat the calls of a first that has failed. The key must then outlast the receipts of those calls.
+func (r *txRow) wrap(keyed *ticket) error {
+	s := keyed.stamp
+	if !r.awaited && r.item.To != deskKind {
+		r.item.Cause, r.item.Instance = deriveID(r.to.name(), "once", r.key.ID), ""
+		s.ttl = max(s.ttl, calltrail.Lifetime(calltrail.Retention))
+	}
+	return wrapOnce(&r.item, s.encode())
 }
 
 // postWithKey is post for a message with an idempotency key, outside a db transaction. Each run stores it, and its
 // receiver handles the first.
 func postWithKey(ctx context.Context, to target, item store.Item, message reflect.Value, o postOptions) error {
 	row := txRow{to: to, item: item, query: message, key: o.key}
+	row.item.ID = rand.Text()
 	err := row.wrapKey(ctx)
 	tx := usersql.TxOf(ctx)
 	if a, _ := hooks.Sender(ctx).(*activation); tx == nil && a != nil && a.d.saving != unsaved {
 		return a.work().enqueueItem("post", row.item, o, err)
 	}
-	row.item.ID, row.item.Instance = deriveID(to.name(), item.Name, o.key.ID), newInstance()
 	switch {
 	case err != nil:
 	case tx != nil:

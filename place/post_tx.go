@@ -248,7 +248,7 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 		keyed, err = r.keyTicket(ctx)
 	}
 	if err == nil && keyed != nil {
-		err = wrapOnce(&r.item, keyed.encode())
+		err = r.wrap(keyed)
 	}
 	if err != nil {
 		sent.end(banyan.ErrNotDelivered)

@@ -20,8 +20,8 @@ import (
 //	had an effect elsewhere        is a probe, so a declined charge stays declined; a refusal is replayed
 //	changed the same receiver      is replayed, so the run does not see its own change
 //
-// If a run was cut off, nobody knows what it has built on, and all is replayed. After NotNow, a probe takes the place of
-// a replay, because the work may be waiting for another reply.
+// If a run was cut off, nobody knows what it has built on, and all is replayed. After NotNow, a probe takes the place
+// of a replay, because the work may be waiting for another reply.
 
 // outcomes has the calls of a run that have changed nothing. workRun.mu guards it.
 type outcomes struct {

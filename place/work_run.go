@@ -101,12 +101,16 @@ func (r *workRun) Stamp(ctx context.Context, to turn.Address, query any, deadlin
 		return nil, nil
 	}
 	p := found.(*Placer)
-	if readOnly, _ := markersOf(query); readOnly || !p.mayBePlaced(to) {
+	readOnly, _ := markersOf(query)
+	if readOnly && r.id == "" || !p.mayBePlaced(to) {
 		return nil, nil
 	}
 	who, err := p.identify(ctx, to, deadline)
 	if err != nil || who.Name == "" {
 		return nil, err
+	}
+	if readOnly {
+		return r.readTicket(ctx, who, query, deadline)
 	}
 	t, err := r.ticket(ctx, who, defaultRetention, query, deadline)
 	recordTicket(ctx, t)
@@ -155,6 +159,22 @@ func seriesName(query any) string {
 		name += " idempotent"
 	}
 	return name
+}
+
+// readTicket returns the ticket of a read-only call of a job, a step or an entry. It leaves no receipt, and gives an
+// identity to what its handler sends. Nobody reports whether that has had an effect, so each round has other ids.
+func (r *workRun) readTicket(ctx context.Context, to callee, query any, deadline time.Time) (turn.Ticket, error) {
+	message := messageName(reflect.TypeOf(query)) + " read " + strconv.FormatUint(r.trail.Round(), 10)
+	n, err := r.derive(to.Name, message, reflect.Value{}, false, deadline)
+	if err != nil {
+		return nil, err
+	}
+	_, idempotent := markersOf(query)
+	t := &ticket{stamp: n.causeOnlyStamp(idempotent), resends: to.Receipts && to.Transactional}
+	if r.log != nil && to.Receipts {
+		t.journal = r.journalOfRead(to.Name, placehook.ComparedValue(ctx, query))
+	}
+	return t, nil
 }
 
 func (n *nestedCall) causeOnlyStamp(idempotent bool) stamp {

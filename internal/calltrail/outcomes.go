@@ -125,6 +125,13 @@ func (a *Attempt) Epoch() uint64 {
 	return a.trail.epoch
 }
 
+// Round counts all rounds of a job, also those that are not known to have had an effect.
+func (a *Attempt) Round() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.trail.round
+}
+
 // OfRound says that a call that has ended has an id which depends on the Epoch.
 func (a *Attempt) OfRound(id string) {
 	a.mu.Lock()
@@ -141,9 +148,7 @@ func (a *Attempt) EndRound() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	t := &a.trail
-	if t.state == 0 && a.pending == 0 && len(a.ofRound) == 0 {
-		return
-	}
+	t.round++
 	if t.state&used != 0 || a.pending > 0 {
 		t.epoch++
 	}

@@ -33,9 +33,9 @@ type trail struct {
 	asked map[uint64]Repeat
 	// reads has the outcomes of reads that the work has built on, and that have no receipts.
 	reads map[uint64][]byte
-	// epoch counts the rounds that have sent something.
-	epoch uint64
-	state state
+	// epoch counts the rounds that have sent something, and round all.
+	epoch, round uint64
+	state        state
 	// others is until when the calls that are not listed are remembered, or 0 if there are none.
 	others int64
 }
@@ -57,6 +57,7 @@ const (
 	stateHash = 1
 	// readsHash has the reads, seven bytes to a value.
 	readsHash = 2
+	roundHash = 3
 	// The value of a kept call is its Repeat, and that of one that is asked for askedValue more.
 	askedValue = 4
 	firstTime  = 2 * askedValue
@@ -87,6 +88,8 @@ func decode(stored []byte) trail {
 		switch hash, value := numbers[i-1], numbers[i]; {
 		case hash == epochHash:
 			t.epoch = value
+		case hash == roundHash:
+			t.round = value
 		case hash == stateHash:
 			t.state = state(value)
 		case hash == readsHash:
@@ -144,6 +147,7 @@ func (t trail) encode() []byte {
 		}
 	}
 	add(epochHash, t.epoch)
+	add(roundHash, t.round)
 	add(stateHash, uint64(t.state))
 	for _, hash := range slices.Sorted(maps.Keys(t.calls)) {
 		add(hash, uint64(t.calls[hash]))

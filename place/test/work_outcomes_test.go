@@ -38,7 +38,10 @@ func TestCrashThenEarlyFailure(t *testing.T) {
 					if kind == "clear" {
 						_, err = onBasket(ctx, key, "clear", "")
 						err = errors.Join(err, addItem(ctx, key, "a"))
-					} else if _, err = onBasket(ctx, key, "take", ""); errors.Is(err, errNoItem) {
+					} else {
+						_, err = onBasket(ctx, key, "take", "")
+					}
+					if errors.Is(err, errNoItem) {
 						err = addItem(ctx, "fallback", "a")
 					}
 					if n == 1 {
@@ -171,7 +174,7 @@ func (m gateOp) Call(d *gateState, self *banyan.Self) (string, error) {
 	case "set":
 		d.State = m.Arg
 	case "slow":
-		time.Sleep(2 * time.Second)
+		_ = new(banyan.Latch).Wait(banyan.Within(context.WithoutCancel(self), 2*time.Second)) // it times out
 		d.N++
 	case "n":
 		return fmt.Sprint(d.N), nil
@@ -238,7 +241,7 @@ func TestEqualCallsAreRetriedInParallel(t *testing.T) {
 					if _, err := banyan.Call(ctx, gateKind.Of("k"), gateOp{Do: "slow"}, banyan.Timeout(timeout)); err == nil {
 						return
 					}
-					time.Sleep(time.Second)
+					pass(time.Second)
 				}
 			})
 		}

@@ -160,8 +160,8 @@ var workMutations = []mutation{
 		name:      "call-of-job-has-no-identity",
 		caughtBy:  "place/test.TestRetriedWorkSendsOnce",
 		changes: change("place/once.go",
-			"if r := liveRun(ctx); r != nil && !readOnly {",
-			"if r := liveRun(ctx); r != nil && !readOnly && !BUG {"),
+			"if r != nil && !readOnly {",
+			"if r != nil && !readOnly && !BUG {"),
 	},
 	{
 		guarantee: 52,

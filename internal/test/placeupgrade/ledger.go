@@ -10,6 +10,7 @@ import (
 	"log"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -220,7 +221,7 @@ func (l *Ledger) sendKeyed(n *harness.Node, op *operation) error {
 // recordResponse counts a request, and records a problem if a node has responded with an error that is not temporary.
 func (l *Ledger) recordResponse(op *operation, err error) {
 	r, failed := errors.AsType[soak.Response](err)
-	if failed && !r.Temporary() {
+	if failed && !r.Temporary() && r.Status != http.StatusGatewayTimeout { // the server does not know that the path has a key
 		l.c.problems.Add(fmt.Errorf("no handler returns an error, but: %v", err))
 	}
 	l.mu.Lock()

@@ -74,9 +74,6 @@ func (g *generator) addUnordered() {
 func (g *generator) addKeys() {
 	p := newPlan(g.scenario)
 	for op := range g.scenario.ops() {
-		if op.Do == Post && !mayHaveKey(op) {
-			continue
-		}
 		cause := p.causeOf(op)
 		if cause == nil && op.Do == Post && g.sometimes("keyed posts", 2) {
 			op.Flags = append(op.Flags, Once)
@@ -86,19 +83,10 @@ func (g *generator) addKeys() {
 		}
 		// Without keys, hundreds of rounds would each start the whole body again.
 		endless := cause.Do == Enqueue && cause.has(Always) && cause.Outcomes[len(cause.Outcomes)-1] == Progress
-		// A read-only call without a key has no id, so its handler would send everything again in each attempt.
-		sendingRead := op.has(ReadOnly) && len(op.Body) > 0
-		if endless || sendingRead || g.sometimes("keyed work", 3) {
+		if endless || g.sometimes("keyed work", 3) {
 			op.Flags = append(op.Flags, pick(g, Once, Once, Natural))
 		}
 	}
-}
-
-// mayHaveKey is false for a post whose handler may fail after it has sent something. Each stored copy of a post with a
-// key is work of its own, and would send that again.
-func mayHaveKey(post *Op) bool {
-	fails := func(op *Op) bool { return len(op.Outcomes) > 0 }
-	return len(post.Body) == 0 || !slices.ContainsFunc(slices.Collect(post.all()), fails)
 }
 
 // addChains decides what the scripted errors wrap, and what stored work does with the errors of its calls.

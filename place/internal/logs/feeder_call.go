@@ -32,8 +32,8 @@ type batch struct {
 	trail   Trail
 }
 
-// Trail has what the attempts at the first entry of a batch have sent. The consumer's function may replace Calls. If the
-// entry fails, its hold stores them.
+// Trail has what the attempts at the first entry of a batch have sent. The consumer's function may replace Calls. If
+// the entry fails, its hold stores them.
 type Trail struct {
 	Entry store.Seq
 	Calls string
@@ -41,7 +41,7 @@ type Trail struct {
 
 type trailKey struct{}
 
-// TrailOf returns the Trail of the batch of ctx, or nil. It must not be used after the consumer's function has returned.
+// TrailOf returns the Trail of the batch of ctx, or nil. It is valid until the consumer's function has returned.
 func TrailOf(ctx context.Context) *Trail {
 	t, _ := ctx.Value(trailKey{}).(*Trail)
 	return t
