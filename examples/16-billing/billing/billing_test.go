@@ -166,7 +166,7 @@ func TestImportPagesAndExport(t *testing.T) {
 			expect(c, "PUT /admin/import", "", file, 200, `{"accounts":101,"rejected":{}}`),
 			expect(c, "PUT /admin/import", "", file+"x,a00000@example.test,x,pro\n", 200, `{"accounts":101,"rejected":{"102":`),
 			expect(c, "PUT /admin/import", "", ",y@example.test,y,pro\nz,z@example.test,z,gold\n", 200, `{"accounts":0,`),
-			expect(c, "PUT /admin/import", "", "a,b\n", 400, "line 1"),
+			expect(c, "PUT /admin/import", "", "a,b\n", 422, "line 1"),
 			expectAccounts(c, "trial", ids...),
 			expect(c, "GET /admin/accounts?cursor=x", "", "", 400, ""),
 			expect(c, "GET /accounts/a00000/history?cursor=x", "", "", 400, ""))

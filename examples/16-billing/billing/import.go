@@ -28,7 +28,7 @@ func importCSV(r *http.Request) (Imported, error) {
 	reader.FieldsPerRecord = 4
 	records, err := reader.ReadAll()
 	if err != nil {
-		return Imported{}, invalidBody(err)
+		return Imported{}, err // the client gets the line
 	}
 	ctx, fail := context.WithCancelCause(r.Context())
 	defer fail(nil)
