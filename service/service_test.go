@@ -130,7 +130,7 @@ func TestOneNode(t *testing.T) {
 		if status, body := get("http://" + addr + "/"); status != http.StatusOK || body != fmt.Sprint(life) {
 			t.Error(status, body)
 		}
-		if status, body := get("http://" + addr + "/none"); status != http.StatusUnprocessableEntity || !strings.Contains(body, "nothing to add") {
+		if status, body := get("http://" + addr + "/none"); status != http.StatusUnprocessableEntity || strings.Contains(body, "nothing to add") { // it is not declared
 			t.Error(status, body)
 		}
 		news, err := http.Get("http://" + addr + "/news") // who listens holds nobody up
