@@ -56,9 +56,6 @@ func isDirective(mark Outcome) bool { return mark == Progress || mark == NotNow 
 
 func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == Progress }
 
-// isChain reports whether chainOf builds the error of an outcome.
-func isChain(o Outcome) bool { return o == Unmarked || slices.Contains(allMarks, o) }
-
 // marks returns those of the error of chainOf, the outermost first. Only a job can continue, and only as its whole
 // result. Any other Progress stands for NotNow.
 func (e *execution) marks() []Outcome {
