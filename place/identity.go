@@ -124,10 +124,15 @@ func (c *cause) idempotentDigest() string {
 
 // instanceOfWork returns the instance of what a turn adds.
 func (c *cause) instanceOfWork() string {
-	if c.instance == "" && c.call != nil && (c.call.reusable() || c.call.idempotent) {
+	if c.instance == "" && c.mayShareID() {
 		return newInstance()
 	}
 	return c.instance
+}
+
+// mayShareID reports whether another cause may have the same id: see lineage.
+func (c *cause) mayShareID() bool {
+	return c.instance != "" || c.call != nil && (c.call.reusable() || c.call.idempotent)
 }
 
 // identify gives an id to a post or a job of the open turn. argument is that of a job, and invalid for a post.
@@ -166,7 +171,7 @@ func (w *turnWork) newEntryID(log string, entry reflect.Value, data []byte) stri
 	if c == nil || c.call != nil && c.call.sort == stampNumbered {
 		return ""
 	}
-	if c.instanceOfWork() != "" { // a key that has expired may be used for another entry
+	if c.mayShareID() { // a key that has expired may be used for another entry
 		log += "\x00" + contentOf(entry)
 	}
 	id := c.added.next(digestOf(c.root(), "log", log))
