@@ -55,8 +55,6 @@ func Undo[I, O any](f func(ctx context.Context, input I, stepID string, result *
 }
 
 // UndoByID is [Undo] with a function that ignores the result.
-//
-// Deprecated: Use [Undo].
 func UndoByID[I any](f func(ctx context.Context, input I, stepID string) error, opts ...StepOption) StepOption {
 	u := undoWith(opts, func(r *Run, e entry) func(context.Context, I) error {
 		return func(ctx context.Context, input I) error { return f(ctx, input, r.x.id(e)) }

@@ -31,7 +31,7 @@ type meaning struct {
 	// own is false if it comes from a callee.
 	directive Outcome
 	own       bool
-	// doubt means that the error is no final answer to a Call.
+	// doubt means that the error is not a final answer to a Call.
 	doubt bool
 }
 
