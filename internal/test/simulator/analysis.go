@@ -165,7 +165,7 @@ func (a *analysis) checkOnce() {
 		}
 		for i := 1; i < len(turns); i++ {
 			if !a.restoreRepeats(turns[i-1], turns[i]) {
-				a.report(tookEffectTwice, append(a.factsOf(t), a.lossFacts(turns[i-1])...), "%v, and %v", turns[i-1], turns[i])
+				a.report(tookEffectTwice, a.factsOf(t), "%v, and %v", turns[i-1], turns[i])
 			}
 		}
 		a.checkCause(t)
@@ -267,7 +267,7 @@ func (a *analysis) checkCharges() {
 			if len(a.restores) > 0 && !a.plan.hasFixedPosition(op) || a.mayRepeat(t) {
 				continue
 			}
-			facts = append(a.factsOf(t), a.deployFacts(charges[1].at)...)
+			facts = a.factsOf(t)
 		}
 		a.report(chargedTwice, facts, "the provider has charged for %s at %v with the key %s, and at %v with %s",
 			t, charges[0].at, charges[0].key, charges[1].at, charges[1].key)

@@ -393,13 +393,13 @@ func TestInjectedBugsAreFound(t *testing.T) {
 					seed++
 					s = Generate(seed)
 				}
-				fresh, _ := unexplained(mustRun(t, runner, s).Violations)
-				if i := slices.IndexFunc(fresh, func(v Violation) bool { return slices.Contains(b.symptoms, v.Symptom) }); i >= 0 {
-					t.Logf("found in run %d, with seed %d: %.300v", run, seed, fresh[i])
+				found := mustRun(t, runner, s).Violations
+				if i := slices.IndexFunc(found, func(v Violation) bool { return slices.Contains(b.symptoms, v.Symptom) }); i >= 0 {
+					t.Logf("found in run %d, with seed %d: %.300v", run, seed, found[i])
 					return
 				}
-				if len(fresh) > 0 {
-					t.Logf("seed %d has other violations:\n%s", seed, describe(fresh))
+				if len(found) > 0 {
+					t.Logf("seed %d has other violations:\n%s", seed, describe(found))
 				}
 			}
 			t.Errorf("not found in %d runs", runs)

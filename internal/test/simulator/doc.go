@@ -16,5 +16,5 @@
 //	settle.go, snapshot.go             apply the remedies, and read the final state
 //	history.go, analysis.go, check*.go are the oracles
 //	isolate.go, replay.go              run a scenario in a child process, and on a deterministic runtime
-//	known.go, shrink.go                set known bugs aside, and reduce the others to a few steps
+//	shrink.go                          reduce a failure to a few steps
 package simulator

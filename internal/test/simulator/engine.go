@@ -232,19 +232,3 @@ func (a *analysis) checkNoFalseLoss() {
 		}
 	}
 }
-
-// postOfLostTurn is the fact that a turn has handled a post whose sending turn was lost in a failover.
-const postOfLostTurn = "post of a lost turn"
-
-func (a *analysis) lossFacts(turn *execution) []string {
-	sender := a.execution(turn.from)
-	if turn.op.Do != Post || sender == nil || a.committed[sender] {
-		return nil
-	}
-	for _, r := range a.restores {
-		if r.lost.what == lossyFailoverFault && r.lost.overlaps(sender.period.from, turn.period.from) {
-			return []string{postOfLostTurn}
-		}
-	}
-	return nil
-}

@@ -98,13 +98,10 @@ func firstDifference(first, second string) string {
 	return fmt.Sprintf("at line %d of the trace (the first column is a network checksum):\n%s\n%s", i+1, a[i], b[i])
 }
 
-// failingSchedule returns the first schedule that has a violation matching -symptom, or else an unexplained one.
+// failingSchedule returns the first schedule that has a violation matching -symptom.
 func failingSchedule(t *testing.T, r Runner, s *Scenario) uint64 {
 	wanted := regexp.MustCompile(*symptom)
-	matches := func(v Violation) bool {
-		_, known := Explain(v)
-		return wanted.MatchString(v.String()) && (!known || *symptom != "")
-	}
+	matches := func(v Violation) bool { return wanted.MatchString(v.String()) }
 	number := *schedule
 	for end := time.Now().Add(*searchTime); time.Now().Before(end); number++ {
 		if slices.ContainsFunc(mustRun(t, withSchedule(r, number), s).Violations, matches) {

@@ -25,7 +25,7 @@ var (
 	scenarioFile = flag.String("scenario", "", "the file that TestOne runs instead of a seed")
 	traced       = flag.Bool("trace", false, "TestOne prints what happens")
 	shrinkTime   = flag.Duration("shrink", 3*time.Minute, "the time for shrinking each failure")
-	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps, or for the name of a known one")
+	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps")
 	outputDir    = flag.String("out", os.TempDir(), "the directory for the scenarios that fail")
 	onlyActions  = flag.String("doing", "", "TestSearch skips the seeds that have none of these actions or verbs, separated by commas")
 	onlyEngine   = flag.Bool("engine", false, "TestSearch skips the seeds that use the built-in database")
@@ -42,19 +42,6 @@ func mustRun(t *testing.T, r Runner, s *Scenario) Report {
 		t.Error(err)
 	}
 	return report
-}
-
-// unexplained returns the violations that no known bug explains, and counts the others by bug.
-func unexplained(violations []Violation) (fresh []Violation, known map[string]int) {
-	known = map[string]int{}
-	for _, v := range violations {
-		if k, ok := Explain(v); ok {
-			known[k.Name]++
-		} else {
-			fresh = append(fresh, v)
-		}
-	}
-	return fresh, known
 }
 
 // describe lists the first violation of each sort.
@@ -86,7 +73,7 @@ func TestSearch(t *testing.T) {
 	if *firstSeed == 0 {
 		next.Store(1000 * rand.Uint64N(1e9))
 	}
-	s := &search{t: t, known: map[string]int{}, failures: map[Symptom]*Scenario{}}
+	s := &search{t: t, failures: map[Symptom]*Scenario{}}
 	first, end := next.Load(), time.Now().Add(*searchTime)
 	var all sync.WaitGroup
 	for range *workers {
@@ -99,13 +86,8 @@ func TestSearch(t *testing.T) {
 	all.Wait()
 	fmt.Printf("seeds %d to %d: %d programs in %v of CPU time, %.0f per CPU-minute\n", first, next.Load()-1,
 		s.programs, s.cpu.Round(time.Second), float64(s.programs)/s.cpu.Minutes())
-	for _, name := range slices.Sorted(maps.Keys(s.known)) {
-		fmt.Printf("known failure %s: %d seeds\n", name, s.known[name])
-	}
 	for _, symptom := range slices.Sorted(maps.Keys(s.failures)) {
-		shrink(t, s.failures[symptom], func(v Violation) bool {
-			return v.Symptom == symptom && !v.known()
-		})
+		shrink(t, s.failures[symptom], func(v Violation) bool { return v.Symptom == symptom })
 	}
 }
 
@@ -115,7 +97,6 @@ type search struct {
 	mu       sync.Mutex
 	programs int
 	cpu      time.Duration
-	known    map[string]int // seeds, by bug
 	failures map[Symptom]*Scenario
 }
 
@@ -131,25 +112,22 @@ func (s *search) try(seed uint64) {
 		return
 	}
 	report := mustRun(s.t, self, scenario)
-	fresh, known := unexplained(report.Violations)
+	found := report.Violations
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.programs += scenario.Programs()
 	s.cpu += report.CPU
-	for name := range known {
-		s.known[name]++
-	}
-	fmt.Printf("seed %d: %d executions in %v, CPU %v, known failures: %v\n", seed, report.Executions,
-		report.Elapsed.std().Round(time.Second), report.CPU.Round(100*time.Millisecond), slices.Sorted(maps.Keys(known)))
-	if len(fresh) == 0 {
+	fmt.Printf("seed %d: %d executions in %v, CPU %v\n", seed, report.Executions,
+		report.Elapsed.std().Round(time.Second), report.CPU.Round(100*time.Millisecond))
+	if len(found) == 0 {
 		return
 	}
 	s.t.Fail()
-	fmt.Printf("FAILED with %s -seed %d\n%s", rerunFlags(), seed, describe(fresh))
-	if s.failures[fresh[0].Symptom] == nil {
-		s.failures[fresh[0].Symptom] = scenario
+	fmt.Printf("FAILED with %s -seed %d\n%s", rerunFlags(), seed, describe(found))
+	if s.failures[found[0].Symptom] == nil {
+		s.failures[found[0].Symptom] = scenario
 	}
-	if report.Output != "" && slices.ContainsFunc(fresh, func(v Violation) bool { return v.Symptom == crashed || v.Symptom == wedged }) {
+	if report.Output != "" && slices.ContainsFunc(found, func(v Violation) bool { return v.Symptom == crashed || v.Symptom == wedged }) {
 		save(s.t, fmt.Sprint("seed-", seed, ".log"), []byte(report.Output))
 	}
 }
@@ -204,7 +182,7 @@ func chosenScenario(t *testing.T) *Scenario {
 	return s
 }
 
-// TestOne runs one scenario in this process, and reports known failures too.
+// TestOne runs one scenario in this process.
 func TestOne(t *testing.T) {
 	s := chosenScenario(t)
 	check := func(result Result) {
@@ -227,8 +205,7 @@ func TestShrink(t *testing.T) {
 	wanted := regexp.MustCompile(*symptom)
 	var first Symptom
 	shrink(t, chosenScenario(t), func(v Violation) bool {
-		k, known := Explain(v)
-		if !wanted.MatchString(k.Name+" "+v.String()) || known && *symptom == "" {
+		if !wanted.MatchString(v.String()) {
 			return false
 		}
 		if first == "" {

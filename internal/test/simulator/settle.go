@@ -15,8 +15,6 @@ const (
 	unaided = 30 * second
 	// stuck is how long work may make no progress. The longest pause between two attempts is 75 seconds.
 	stuck = 100 * second
-	// knownStuck replaces it if only known bugs are left, so that these cost little.
-	knownStuck = 20 * second
 	// quietTime is how long no turn must have run, for a snapshot of all states to be consistent.
 	quietTime = 2 * second
 	// longestSettle ends a scenario in which work keeps making progress without ever ending.
@@ -60,13 +58,9 @@ func (w *world) settle() []Violation {
 			lastProgress = max(now(), min(due, now()+5*minute)) // what is due may only begin another wait
 		}
 		counts[count] = true
-		limit := stuck
-		if quiet && !backlog && !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() && !v.known() }) {
-			limit = knownStuck
-		}
 		// A post that claims a taken value is retried forever, so judge between two of its attempts.
 		canJudge := quiet || !onlyBacklogLeft
-		if canJudge && now()-max(lastProgress, suspectsDue) > limit || now() > deadline {
+		if canJudge && now()-max(lastProgress, suspectsDue) > stuck || now() > deadline {
 			return found
 		}
 		w.cluster.Pass(min(due-now(), 5*minute).std())

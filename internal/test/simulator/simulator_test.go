@@ -45,8 +45,8 @@ func TestEngineSeeds(t *testing.T) {
 
 func checkSeed(t *testing.T, seed uint64) {
 	report := mustRun(t, self, Generate(seed))
-	if fresh, _ := unexplained(report.Violations); len(fresh) > 0 {
-		t.Errorf("shrink it with -run TestShrink -seed %d:\n%s%.4000s", seed, describe(fresh), report.Output)
+	if found := report.Violations; len(found) > 0 {
+		t.Errorf("shrink it with -run TestShrink -seed %d:\n%s%.4000s", seed, describe(found), report.Output)
 	}
 	if report.Executions == 0 {
 		t.Error("no program has run")
@@ -89,7 +89,7 @@ func storedScenarios(t *testing.T, dir string) map[string]*Scenario {
 	return byName
 }
 
-// TestFixed runs the scenarios of bugs that have been fixed. No violation may remain, not even a known one.
+// TestFixed runs the scenarios of bugs that have been fixed.
 func TestFixed(t *testing.T) {
 	needs.Nightly(t)
 	scenarios := storedScenarios(t, "fixed")
@@ -103,34 +103,6 @@ func TestFixed(t *testing.T) {
 				t.Errorf("\n%v\n%s%.4000s", s, describe(report.Violations), report.Output)
 			}
 		})
-	}
-}
-
-// TestKnownFailuresRemain fails for a known bug that is gone, so that its entry hides nothing.
-func TestKnownFailuresRemain(t *testing.T) {
-	needs.Nightly(t)
-	const runs = 5 // a scenario may depend on the schedule
-	for name, s := range storedScenarios(t, "known") {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			for range runs {
-				if _, known := unexplained(mustRun(t, self, s).Violations); known[name] > 0 {
-					return
-				}
-			}
-			t.Errorf("it no longer fails: remove it from KnownFailures, and move its scenario to testdata/fixed\n%v", s)
-		})
-	}
-}
-
-func TestKnownFailuresHaveScenarios(t *testing.T) {
-	var listed []string
-	for _, k := range KnownFailures {
-		listed = append(listed, k.Name)
-	}
-	slices.Sort(listed)
-	if stored := slices.Sorted(maps.Keys(storedScenarios(t, "known"))); !slices.Equal(listed, stored) {
-		t.Errorf("KnownFailures has %q, and testdata/known has %q", listed, stored)
 	}
 }
 

@@ -94,7 +94,7 @@ const (
 // Violation is a failure of an oracle.
 type Violation struct {
 	Symptom Symptom
-	// Facts are the circumstances that tell causes apart: see known.go.
+	// Facts are the circumstances that tell causes apart.
 	Facts []string
 	Text  string
 }
@@ -104,10 +104,6 @@ func (v Violation) String() string {
 		return fmt.Sprintf("%s: %s", v.Symptom, v.Text)
 	}
 	return fmt.Sprintf("%s: %s [%s]", v.Symptom, v.Text, strings.Join(v.Facts, ", "))
-}
-
-func (v Violation) has(facts ...string) bool {
-	return !slices.ContainsFunc(facts, func(fact string) bool { return !slices.Contains(v.Facts, fact) })
 }
 
 // typeArguments matches the long names of this package's generic messages in errors.

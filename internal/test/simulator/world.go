@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -189,9 +188,8 @@ func (w *world) run() []Violation {
 		found = w.awaitShifts()
 	}
 	w.endFollowing() // the polls of a subscription keep idle time from being skipped
-	// Work that a known bug keeps retrying would make idle time costly.
-	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
-		found = append(found, w.age()...)
+	if len(found) == 0 && w.scenario.Age > 0 {
+		found = w.age()
 	}
 	if len(found) == 0 && w.scenario.Purge > 0 {
 		found = w.purge()
