@@ -45,6 +45,18 @@ func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item
 	return nil
 }
 
+// postIncoming writes a post in a transaction of the user. If it has a key, its item has the stamp.
+func (r txRow) postIncoming(ctx context.Context, tx usersql.Tx, o postOptions) error {
+	add := func() error { return r.to.p.office.addIncoming(ctx, tx, r.to, r.item, o) }
+	if r.key.ID != "" {
+		return add()
+	}
+	if _, err := identifyDetached(ctx, nil, &r.item, "", r.content); err != nil {
+		return err
+	}
+	return addItemOnce(ctx, r.item, "", add)
+}
+
 // addIncomingJob is addIncoming for a job.
 func addIncomingJob(ctx context.Context, tx usersql.Tx, desk stamped, item store.Item, opt postOptions) error {
 	to, err := desk.locate(ctx)

@@ -5,6 +5,7 @@ package place
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"reflect"
@@ -16,7 +17,6 @@ import (
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/turn"
-	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -84,47 +84,59 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 		return err
 	}
 	receiver, item, err := newPost(ctx, to, m)
-	if o := combine(opts); err == nil && o.key.ID != "" {
-		return postWithKey(ctx, receiver, item, reflect.ValueOf(m), o)
+	return dispatchPost(ctx, receiver, item, m, combine(opts), err)
+}
+
+// dispatchPost stores a post that is not part of a db transaction. err is that of making the item.
+func dispatchPost(ctx context.Context, to target, item store.Item, m any, o postOptions, err error) error {
+	message := reflect.ValueOf(m)
+	row := txRow{to: to, item: item, content: message, query: message, key: o.key}
+	keyed := err == nil && o.key.ID != ""
+	if keyed { // each run stores it, and its receiver handles the first
+		row.item.ID = rand.Text()
+		err = row.wrapKey(ctx)
 	}
-	if tx := usersql.TxOf(ctx); tx != nil {
-		if err == nil {
-			_, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
-		}
-		if err == nil {
-			err = addItemOnce(ctx, item, "", func() error { return receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts)) })
-		}
-		if err != nil {
-			return fmt.Errorf("place: post %T: %w", m, err)
-		}
-		return nil
+	tx := usersql.TxOf(ctx)
+	if a, _ := hooks.Sender(ctx).(*activation); tx == nil && a != nil && a.d.saving != unsaved {
+		return a.work().enqueueItem("post", row.item, o, err)
 	}
-	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
-		return a.work().enqueueItem("post", item, combine(opts), err)
-	}
-	if inSavedTurn(ctx) {
+	switch {
+	case keyed && err != nil:
+	case tx == nil && inSavedTurn(ctx):
 		err = errTurnKilled
-	}
-	if err == nil {
-		err = combine(opts).applyTo(&item, receiver.p.clock)
-	}
-	var failed func()
-	if err == nil {
-		warnOfDetachedPost(ctx, reflect.TypeOf(m))
-		failed, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
-	}
-	if err == nil {
-		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
-			return true, addItemOnce(ctx, item, "", func() error { return receiver.p.postAlone(ctx, receiver, item, reflect.ValueOf(m)) })
-		})
-		if err != nil {
-			failed()
-		}
+	case err != nil:
+	case tx != nil:
+		err = row.postIncoming(ctx, tx, o)
+	default:
+		err = row.postDetached(ctx, o)
 	}
 	if err != nil {
 		return fmt.Errorf("place: post %T: %w", m, err)
 	}
 	return nil
+}
+
+// postDetached stores a post with a transaction of its own. If it has a key, its item has the stamp.
+func (r txRow) postDetached(ctx context.Context, o postOptions) error {
+	p := r.to.p
+	if err := o.applyTo(&r.item, p.clock); err != nil {
+		return err
+	}
+	if r.key.ID != "" {
+		return p.commitPost(ctx, r.to, r.item, nil)
+	}
+	warnOfDetachedPost(ctx, r.content.Type())
+	failed, err := identifyDetached(ctx, nil, &r.item, "", r.content)
+	if err != nil {
+		return err
+	}
+	_, err = atMostOnce(ctx, r.to.name(), r.content, func() (bool, error) {
+		return true, addItemOnce(ctx, r.item, "", func() error { return p.postAlone(ctx, r.to, r.item, r.content) })
+	})
+	if err != nil {
+		failed()
+	}
+	return err
 }
 
 // PostTx is like [Post], but adds the message to a transaction of the node's database. The message is sent if and
@@ -360,25 +372,13 @@ func (p *Placer) postAlone(ctx context.Context, to target, item store.Item, mess
 		return err
 	}
 	err = p.commitPost(ctx, to, item, sent)
-	switch {
-	case err == nil:
-		sent.end(nil)
-	case classify(err).Maybe:
-		sent.end(deliveryErrors[txwork.Unknown])
-	default:
-		sent.end(deliveryErrors[txwork.RolledBack])
-	}
+	sent.endWrite(err)
 	return err
 }
 
 // commitPost is postIn with a transaction of its own, whose outcome it finds out. sent may be nil.
 func (p *Placer) commitPost(ctx context.Context, to target, item store.Item, sent *sentRows) error {
-	err := friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error {
-		if repeated, err := sent.write(tx, p.store); repeated || err != nil {
-			return err
-		}
-		return p.postIn(tx, to, item)
-	})
+	err := friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error { return p.postUnlessSent(tx, to, item, sent) })
 	if unknown, ok := errors.AsType[*db.UnknownError](err); ok {
 		// The caller's context may have expired, and that may be why the outcome is unknown.
 		ctx, cancel := context.WithTimeout(p.life, store.Timeout)
@@ -399,6 +399,14 @@ func (p *Placer) commitPost(ctx context.Context, to target, item store.Item, sen
 
 func errStalled(to target) error {
 	return fmt.Errorf("%w: posts to the shard of %s have been waiting for more than %v", ErrOutboxFull, to.name(), maxPostedAge)
+}
+
+// postUnlessSent is postIn, unless an earlier run has stored the post. sent may be nil.
+func (p *Placer) postUnlessSent(tx *db.Tx, to target, item store.Item, sent *sentRows) error {
+	if repeated, err := sent.write(tx, p.store); repeated || err != nil {
+		return err
+	}
+	return p.postIn(tx, to, item)
 }
 
 // postIn writes a post into the shard of its receiver, whose holder then delivers it like its own.

@@ -4,7 +4,6 @@ package place
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
 	"reflect"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/itemcodec"
-	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -84,34 +82,6 @@ func (r *txRow) wrap(keyed *ticket) error {
 		s.ttl = max(s.ttl, calltrail.Lifetime(calltrail.Retention))
 	}
 	return wrapOnce(&r.item, s.encode())
-}
-
-// postWithKey is post for a message with an idempotency key, outside a db transaction. Each run stores it, and its
-// receiver handles the first.
-func postWithKey(ctx context.Context, to target, item store.Item, message reflect.Value, o postOptions) error {
-	row := txRow{to: to, item: item, query: message, key: o.key}
-	row.item.ID = rand.Text()
-	err := row.wrapKey(ctx)
-	tx := usersql.TxOf(ctx)
-	if a, _ := hooks.Sender(ctx).(*activation); tx == nil && a != nil && a.d.saving != unsaved {
-		return a.work().enqueueItem("post", row.item, o, err)
-	}
-	switch {
-	case err != nil:
-	case tx != nil:
-		err = to.p.office.addIncoming(ctx, tx, to, row.item, o)
-	case inSavedTurn(ctx):
-		err = errTurnKilled
-	default:
-		err = o.applyTo(&row.item, to.p.clock)
-		if err == nil {
-			err = to.p.commitPost(ctx, to, row.item, nil)
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("place: post %v: %w", message.Type(), err)
-	}
-	return nil
 }
 
 // refuseLate ends a ticket whose receipt may have expired, and returns the error for that.

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -168,6 +169,18 @@ func (s *sentRows) write(tx *db.Tx, d *store.DB) (repeated bool, err error) {
 		return false, fmt.Errorf("place: post to %s: %w", s.to, errDiverged)
 	}
 	return false, nil
+}
+
+// endWrite is end for the error of the one write that stores the work.
+func (s *sentRows) endWrite(err error) {
+	switch {
+	case err == nil:
+		s.end(nil)
+	case classify(err).Maybe:
+		s.end(deliveryErrors[txwork.Unknown])
+	default:
+		s.end(deliveryErrors[txwork.RolledBack])
+	}
 }
 
 // end takes the error with which a call would have the outcome of the transaction.

@@ -287,13 +287,13 @@ func (r txRow) joinTo(ctx context.Context, tx *db.Tx) (txwork.Work, error) {
 
 // writeNow is joinTo for a caller that has the transaction, and so gets the error of the write.
 func (r txRow) writeNow(ctx context.Context, tx *db.Tx) error {
+	var sent *sentRows
+	var err error
 	if r.key.ID != "" {
-		if err := r.wrapKey(ctx); err != nil {
-			return err
-		}
-		return r.to.p.postIn(tx, r.to, r.item)
+		err = r.wrapKey(ctx)
+	} else {
+		sent, err = r.sentRows(ctx, tx)
 	}
-	sent, err := r.sentRows(ctx, tx)
 	if err != nil {
 		return err
 	}
@@ -301,10 +301,7 @@ func (r txRow) writeNow(ctx context.Context, tx *db.Tx) error {
 		dbHooks.OnRollback(tx, func() { sent.end(deliveryErrors[txwork.Unknown]) })
 		tx.OnCommit(func() { sent.end(nil) })
 	}
-	if repeated, err := sent.write(tx, r.to.p.store); repeated || err != nil {
-		return err
-	}
-	return r.to.p.postIn(tx, r.to, r.item)
+	return r.to.p.postUnlessSent(tx, r.to, r.item, sent)
 }
 
 // deliveryErrors has the errors with which a call would have the same outcome.
