@@ -53,10 +53,7 @@ func Exec(self *banyan.Self, sql string, args ...any) error {
 // ServerError returns the server's error if a call has failed because of a statement of [Exec], and otherwise nil. It
 // works on any node. The result has Code, Message, TableName, ColumnName and ConstraintName.
 func ServerError(err error) *pgconn.PgError {
-	if err == nil {
-		return nil
-	}
-	return engine.ParseRejection(err.Error())
+	return engine.FindRejection(err)
 }
 
 // Stub is an option for tests without a server, as in package servicetest. [Exec] then rejects statements that a server

@@ -53,7 +53,26 @@ func (m sellLater) Cast(t *Till, self *banyan.Self) error {
 	return Exec(self, "INSERT INTO notes (note) VALUES ($1)", m.Note)
 }
 
+// failWith returns an error of the program with a text, or passes on that of a statement at another till.
+type failWith struct {
+	Text      string
+	Temporary bool
+	SQL       string
+}
+
+func (m failWith) Call(_ *Till, self *banyan.Self) (int, error) {
+	switch {
+	case m.SQL != "":
+		_, err := banyan.Call(self, service.Use[*tillShop](self).tills.Of("other"), runSQL{SQL: m.SQL})
+		return 0, fmt.Errorf("sell: %w", err)
+	case m.Temporary:
+		return 0, place.Temporary(errors.New(m.Text))
+	}
+	return 0, errors.New(m.Text)
+}
+
 func init() {
+	banyan.RegisterCall[failWith]("%till_fail")
 	banyan.RegisterCall[runSQL]("%till_sql")
 	banyan.RegisterCast[sellLater]("%till_later")
 	place.RegisterReminder[sellLater]("%till_later")
@@ -89,7 +108,8 @@ func startTills(t *testing.T, settings ...string) *tillShop {
 	for i := range s.nodes {
 		args := append(conformance.NodeArgs(t), "-postgres", s.relay.url, "-postgres-lease", "30s", "-log-level", "error",
 			"-node", fmt.Sprintf("till%d@127.0.0.1", i))
-		node, err := service.Open(t.Context(), "shop", args, s.tills, s.single, s.job, Backend())
+		shop := service.Provide(func(context.Context, *service.Service) (*tillShop, error) { return s, nil })
+		node, err := service.Open(t.Context(), "shop", args, s.tills, s.single, s.job, shop, Backend())
 		check(t, err)
 		t.Cleanup(func() { node.Close() })
 		conformance.Eventually(t, func() error { return node.Ready(t.Context()) })
@@ -184,6 +204,28 @@ func TestRejectedStatementFailsOnlyItsTurn(t *testing.T) {
 	s.wantSales("b1", 40)
 	if got := query(t, s.server.Postgres, "SELECT count(*) FROM seats"); got != "41" {
 		t.Errorf("got %s seats, want 41", got)
+	}
+}
+
+func TestServerErrorIgnoresQuotedRejection(t *testing.T) {
+	t.Parallel()
+	s := startTills(t)
+	_, rejected := s.run(0, "a", runSQL{SQL: "SELECT 1/0"})
+	if ServerError(rejected) == nil {
+		t.Fatalf("got %v, want a rejection", rejected)
+	}
+	for _, err := range []error{nil, errors.New(rejected.Error()), fmt.Errorf("%v: %w", rejected, context.Canceled)} {
+		if e := ServerError(err); e != nil {
+			t.Errorf("%v: got %v", err, e)
+		}
+	}
+	for node := range s.nodes {
+		for _, m := range []failWith{{Text: rejected.Error()}, {Text: rejected.Error(), Temporary: true}, {SQL: "SELECT 1/0"}} {
+			_, err := banyan.Call(s.on(node), s.tills.Of("a"), m, banyan.Timeout(time.Minute))
+			if e := ServerError(err); !strings.Contains(fmt.Sprint(err), "22012") || (e != nil) != (m.SQL != "") {
+				t.Errorf("%+v on node %d: got %v for %v", m, node, e, err)
+			}
+		}
 	}
 }
 
