@@ -7,7 +7,6 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/addlog"
-	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -26,10 +25,6 @@ func addLogOf(ctx context.Context) *addlog.Attempt {
 func (internals) AddOnce(ctx context.Context, sort, id string, add func() error) error {
 	log := addLogOf(ctx)
 	if log == nil {
-		return add()
-	}
-	if usersql.TxOf(ctx) != nil { // nothing reports whether it commits
-		log.Unprotected()
 		return add()
 	}
 	return log.Add(sort, id, add)

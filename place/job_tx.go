@@ -138,23 +138,34 @@ func (t *jobType) joinJob(ctx context.Context, w txWork) (bool, error) {
 	return joined, err
 }
 
-// joinDesk is sendToDesk as a part of tx. The item has an id, unless it has a key. A cancellation has no arg.
+// joinDesk is sendToDesk as a part of tx. Its other arguments are those of deskRow.
 func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item store.Item, arg reflect.Value, o postOptions,
 	once []banyan.CallOption) (txwork.Work, error) {
+	row, err := t.deskRow(ctx, office, item, arg, o, once)
+	if err != nil {
+		return txwork.Work{}, err
+	}
+	return row.joinTo(ctx, tx)
+}
+
+// deskRow returns what a transaction writes for a job. The item has an id, unless it has a key. A cancellation has no
+// arg.
+func (t *jobType) deskRow(ctx context.Context, office *office, item store.Item, arg reflect.Value, o postOptions,
+	once []banyan.CallOption) (txRow, error) {
 	to, err := deskFor(ctx, t, office, item, o, once).locate(ctx)
 	if err == nil {
 		err = to.checkRows("a job")
 	}
 	if err != nil {
-		return txwork.Work{}, err
+		return txRow{}, err
 	}
 	key := hooks.KeyOf(once)
 	if !o.named && key.ID == "" {
 		item.From = to.name()
 		if err := o.applyTo(&item, to.p.clock); err != nil {
-			return txwork.Work{}, err
+			return txRow{}, err
 		}
-		return txRow{to: to, item: item, content: arg}.joinTo(ctx, tx)
+		return txRow{to: to, item: item, content: arg}, nil
 	}
 	add := newAddJob(item, o)
 	if key.ID != "" {
@@ -163,12 +174,12 @@ func (t *jobType) joinDesk(ctx context.Context, tx *db.Tx, office *office, item 
 	posted := postedJob{add, item.Carried, item.ID, item.Instance, storedTime(to.p.clock.Now().Add(o.delay))}
 	data, err := codec.MarshalWithin(reflect.ValueOf(posted), wrapperLimit)
 	if err != nil {
-		return txwork.Work{}, asCodecError(err)
+		return txRow{}, asCodecError(err)
 	}
 	post := store.Item{ID: deriveID(item.ID, "posted"), Instance: item.Instance, To: deskKind, Key: to.key, Name: postedJobName, Data: data}
 	row := txRow{to: to, item: post, awaited: o.named, query: reflect.ValueOf(add), key: key}
 	row.name = digestOf(t.d.name, o.name, strconv.FormatBool(arg.IsValid()))
-	return row.joinTo(ctx, tx)
+	return row, nil
 }
 
 // keyedJobID returns the id that a desk gives to the job of a call with a key: see onceTicket and turnWork.identify.

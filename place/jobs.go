@@ -189,15 +189,27 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 
 // enqueueDetached adds a job that does not commit with a turn. err is that of making the item.
 func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o postOptions, err error, key []banyan.CallOption) error {
-	failed := func() {}
-	if err == nil && (len(key) == 0 || usersql.TxOf(ctx) != nil) { // else the key is the cause of the desk's turn
-		failed, err = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
+	compared := placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+	return j.addDetached(compared, item, reflect.ValueOf(&arg).Elem(), o, err, key)
+}
+
+// addDetached is enqueueDetached without the type of the argument.
+func (t *jobType) addDetached(ctx context.Context, item store.Item, arg reflect.Value, o postOptions, err error,
+	key []banyan.CallOption) error {
+	if tx := usersql.TxOf(ctx); tx != nil && err == nil {
+		if err := t.enqueueIncoming(ctx, tx, item, arg, o, key); err != nil {
+			return fmt.Errorf("place: job %q: %w", t.d.name, err)
+		}
+		return nil
 	}
-	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+	failed := func() {}
+	if err == nil && len(key) == 0 { // else the key is the cause of the desk's turn
+		failed, err = identifyDetached(ctx, nil, &item, o.name, arg)
+	}
 	if err != nil || item.ID == "" { // without an id it has a key, which keeps it from being added twice
-		err = j.sendToDesk(ctx, item, o, err, key...)
+		err = t.sendToDesk(ctx, item, o, err, key...)
 	} else {
-		err = addItemOnce(ctx, item, o.name, func() error { return j.sendToDesk(ctx, item, o, nil, key...) })
+		err = addItemOnce(ctx, item, o.name, func() error { return t.sendToDesk(ctx, item, o, nil, key...) })
 	}
 	if err != nil {
 		failed()

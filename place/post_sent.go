@@ -23,6 +23,8 @@ import (
 // second depends on its position in its series. That recognizes a message with the fields of another build, and refuses
 // a post in place of an earlier one.
 //
+// For a transaction of the user's own connection, see post_incoming.go.
+//
 // The rows expire. Each is an entry in the work's trail, which refuses a repeat from then on.
 
 // sentRows is what makes the work of one transaction take effect once. A nil one stores the work each time.
@@ -32,8 +34,9 @@ type sentRows struct {
 	exclusive  bool        // it is a post, and not a job, which is another one if its argument differs
 	tickets    []*ticket
 	releases   []func() // free its positions; nil in a transaction, which does that itself
+	unlogged   bool     // the work's add log does not get it
 
-	run        *workRun // nil for a turn
+	scope      *sentScope
 	to, series string
 }
 
@@ -92,7 +95,7 @@ func (r txRow) sentRows(ctx context.Context, tx *db.Tx) (*sentRows, error) {
 	if r.content.IsValid() {
 		f = nestedFingerprint(r.content).within(scope.request)
 	}
-	s := &sentRows{run: scope.run, to: r.to.name(), exclusive: r.item.To != "" || scope.request != ""}
+	s := &sentRows{scope: scope, to: r.to.name(), exclusive: r.item.To != "" || scope.request != ""}
 	s.series = digestOf(scope.id, "sent", r.item.To, r.item.Key, r.item.Name, r.name, r.key.ID)
 	next := func(sort string) string {
 		if tx != nil {
@@ -146,29 +149,46 @@ func (s *sentRows) follow(ctx context.Context, scope *sentScope, id string) erro
 	return nil
 }
 
-// write adds the rows to tx, or renews them. It reports whether an earlier transaction has stored the work.
-func (s *sentRows) write(tx *db.Tx, d *store.DB) (repeated bool, err error) {
+// write adds the rows to tx, or renews them. It reports whether an earlier transaction has stored the work. It writes
+// nothing for work that it refuses.
+func (s *sentRows) write(tx *db.Tx, d *store.DB) (repeated bool, _ error) {
 	if s == nil {
 		return false, nil
 	}
-	_, repeated, err = d.RenewSent(tx, s.byContent)
-	if err != nil || s.byPosition == nil {
-		return repeated, err
-	}
-	first, found, err := d.RenewSent(tx, *s.byPosition)
+	rows, repeated, err := s.judge(tx, d)
 	if err != nil {
 		return false, err
 	}
+	for _, row := range rows {
+		if err := d.PutSent(tx, row); err != nil {
+			return false, err
+		}
+	}
+	return repeated, nil
+}
+
+// judge is write without the writes. It returns the rows for them.
+func (s *sentRows) judge(tx *db.Tx, d *store.DB) (rows []store.Sent, repeated bool, _ error) {
+	equal, repeated, err := d.FindSent(tx, s.byContent)
+	rows = append(rows, s.byContent.Replacing(equal))
+	if err != nil || s.byPosition == nil {
+		return rows, repeated, err
+	}
+	first, found, err := d.FindSent(tx, *s.byPosition)
+	if err != nil {
+		return nil, false, err
+	}
+	rows = append(rows, s.byPosition.Replacing(first))
 	own := fingerprint{s.byPosition.Digest, s.byPosition.Detail}
 	switch {
 	case repeated, !found, first.Digest == own.digest:
-		return repeated, nil
+		return rows, repeated, nil
 	case own.matches(fingerprint{first.Digest, first.Detail}): // it is from another build
-		return true, nil
+		return rows, true, nil
 	case s.exclusive:
-		return false, fmt.Errorf("place: post to %s: %w", s.to, errDiverged)
+		return nil, false, fmt.Errorf("place: post to %s: %w", s.to, errDiverged)
 	}
-	return false, nil
+	return rows, false, nil
 }
 
 // endWrite is end for the error of the one write that stores the work.
@@ -196,16 +216,17 @@ func (s *sentRows) end(err error) {
 			release()
 		}
 	}
-	if s.run == nil {
+	run := s.scope.run
+	if run == nil {
 		return
 	}
 	for _, t := range s.tickets {
-		s.run.trail.OfRound(digestOf(s.to, t.receiptID()))
+		run.trail.OfRound(digestOf(s.to, t.receiptID()))
 	}
 	if !errors.Is(err, banyan.ErrNotDelivered) {
-		s.run.builtOn(s.to)
+		run.builtOn(s.to)
 	}
-	if err == nil && s.byPosition != nil {
-		s.run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})
+	if err == nil && s.byPosition != nil && !s.unlogged {
+		run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})
 	}
 }

@@ -229,7 +229,7 @@ type txRow struct {
 	to      target
 	item    store.Item
 	content reflect.Value // the message or the argument; invalid for work with a name
-	name    string        // what it does to which named job, or ""
+	name    string        // what it does to which named job, incomingSeries, or ""
 	awaited bool
 	// query is the call that it stands for, if that has a key.
 	query reflect.Value

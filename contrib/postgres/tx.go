@@ -18,6 +18,10 @@ import (
 // INSERT in tx, which must be on the database of [Backend]. ctx must be a context of the node. After an error, roll tx
 // back.
 //
+// If the turn, job, step, log entry or keyed request of ctx runs again, a post that it has committed is not repeated. A
+// different one in its place fails with place.ErrKeyReused, or becomes a dead letter if that shows only after the
+// commit. The other statements of tx run each time.
+//
 // With place.Named, and on the embedded database, it fails with errors.ErrUnsupported.
 func PostTx[S any, M banyan.Note[S]](ctx context.Context, tx pgx.Tx, to banyan.Dest[S], m M, opts ...place.PostOption) error {
 	return place.Post(withTx(ctx, tx), to, m, opts...)

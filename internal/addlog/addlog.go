@@ -123,7 +123,6 @@ type Attempt struct {
 
 	sentNew        bool
 	repeatAfterNew bool
-	unprotected    bool
 }
 
 // Resume begins an attempt. stored is empty for the first.
@@ -226,13 +225,6 @@ func (a *Attempt) Resumed() bool {
 	return false
 }
 
-// Unprotected records an effect that the next attempt will repeat.
-func (a *Attempt) Unprotected() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.unprotected = true
-}
-
 // End is called when the attempt has ended with a setback. It returns the log to store, or nil if the stored one is
 // still right, and the setback that applies.
 func (a *Attempt) End(s retry.Setback) ([]byte, retry.Setback) {
@@ -259,9 +251,6 @@ func (a *Attempt) End(s retry.Setback) ([]byte, retry.Setback) {
 // multiplies describes an effect that each further attempt would have again, or returns "". Work that waits has no
 // limit of attempts. With mu held.
 func (a *Attempt) multiplies(s retry.Setback) string {
-	if a.unprotected {
-		return "has added work in a pgx.Tx"
-	}
 	if s.Full || !a.sentNew || len(a.unsent) == 0 { // a full queue limits the effects itself
 		return ""
 	}

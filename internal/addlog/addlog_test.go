@@ -116,9 +116,8 @@ func TestWaitThatMultipliesIsAFailure(t *testing.T) {
 			t.Errorf("%q: got %+v", c.retry, s)
 		}
 	}
-	a := Resume(nil)
-	a.Unprotected()
-	if _, s := a.End(wait); s.Waits() || s.Pause != wait.After {
+	a, _ := attempt(logOf(nil, "a1"), "a2")
+	if _, s := a.End(wait); s.Pause != wait.After {
 		t.Errorf("got %+v, want a failure with the pause of the wait", s)
 	}
 }

@@ -29,7 +29,7 @@ func TestStoredIncoming(t *testing.T) {
 		}))
 		for _, want := range []bool{true, false} {
 			synctest.Wait() // MoveIncoming reads a replica, which may lag
-			if _, found, err := d.MoveIncoming(t.Context(), func() int64 { return 0 }); found != want || err != nil {
+			if _, found, err := d.MoveIncoming(t.Context(), func() int64 { return 0 }, nil); found != want || err != nil {
 				t.Fatalf("found: got %v, %v, want %v", found, err, want)
 			}
 		}
@@ -39,6 +39,51 @@ func TestStoredIncoming(t *testing.T) {
 		}
 		letters, err := d.Letters(t.Context(), Letter{}, 10)
 		if err != nil || len(letters) != 1 || letters[0].ID != "damaged" {
+			t.Errorf("dead letters: got %v, %v", letters, err)
+		}
+	})
+}
+
+// TestStoredRunTags pins the bytes of run tags and of a counter, and moves items as their admissions say.
+func TestStoredRunTags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openStore(t, openDB(t))
+		shard := hold(declare(t, d, Kind{Name: "cart", Shards: 2}), 1).of("ann")
+		tag := RunTag{Bucket: 7, Expires: 1 << 60, Exclusive: true, Series: "series", Run: "run", Digest: "digest", Detail: "detail"}
+		add := func(id string, tag []byte) {
+			to := shard.Address()
+			post := Item{ID: id, To: "cart", Key: "ann", ToSpace: to.Space, ToSlot: to.Slot, Name: "%add", RunTag: tag}
+			must(t, d.db.Update(t.Context(), func(tx *db.Tx) error { return d.writeIncoming(tx, 2, post) }))
+		}
+		add("new", tag.Encode())
+		must(t, d.db.Update(t.Context(), func(tx *db.Tx) error {
+			_, err := d.CountSent(tx, Sent{Bucket: tag.Bucket, ID: "counter", Expires: tag.Expires})
+			return err
+		}))
+		compareStored(t, storedRows(t, d), "run-tags.txt")
+
+		add("repeat", tag.Encode())
+		add("refused", tag.Encode())
+		add("damaged", tag.Encode()[:20])
+		admissions := map[string]Admission{"repeat": {Repeated: true}, "refused": {Refusal: errors.New("diverged")}}
+		synctest.Wait() // MoveIncoming reads a replica, which may lag
+		_, _, err := d.MoveIncoming(t.Context(), func() int64 { return 0 }, func(_ *db.Tx, i Item, got RunTag) (Admission, error) {
+			if got != tag {
+				t.Errorf("tag: got %+v, want %+v", got, tag)
+			}
+			return admissions[i.ID], nil
+		})
+		must(t, err)
+		synctest.Wait()
+		if waiting, err := d.HasIncoming(t.Context(), 3); waiting || err != nil {
+			t.Errorf("waiting: got %v, %v", waiting, err)
+		}
+		items, err := shard.Items(t.Context(), FirstPosted, 10)
+		if err != nil || len(items) != 1 || items[0].ID != "new" || len(items[0].RunTag) > 0 {
+			t.Errorf("posted: got %v, %v", items, err)
+		}
+		letters, err := d.Letters(t.Context(), Letter{}, 10)
+		if err != nil || len(letters) != 2 || letters[0].ID != "damaged" || letters[1].Error != "diverged" {
 			t.Errorf("dead letters: got %v, %v", letters, err)
 		}
 	})

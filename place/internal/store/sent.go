@@ -5,6 +5,7 @@ package store
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/banyan-go/banyan/db"
@@ -25,46 +26,79 @@ type Sent struct {
 	Expires int64
 	// Digest and Detail are the fingerprint of the message, or empty.
 	Digest, Detail string
+	// Count is 0 except in the rows of CountSent.
+	Count int
 }
 
 func (s Sent) key() rowKey { return rowKey{Space: spaceSent, Slot: s.Bucket, Name: s.ID} }
 
-// RenewSent writes s, with the expiry of the row that it replaces if that is later. It returns that row, unless there
-// is none or it has expired.
-func (d *DB) RenewSent(tx *db.Tx, s Sent) (earlier Sent, ok bool, _ error) {
-	earlier, ok, err := d.findSent(tx, s)
-	if err != nil {
-		return Sent{}, false, err
+// ExtendSent makes the stored row with the id of s last as long as s. It reports whether there is such a row.
+func (d *DB) ExtendSent(tx *db.Tx, s Sent) (ok bool, _ error) {
+	found, ok, err := d.FindSent(tx, s)
+	if err != nil || !ok || found.Expires >= s.Expires {
+		return ok, err
 	}
-	s.Expires = max(s.Expires, earlier.Expires)
-	return earlier, ok, d.putSent(tx, s)
+	found.Expires = s.Expires
+	return true, d.PutSent(tx, found)
 }
 
-func (d *DB) findSent(tx *db.Tx, s Sent) (found Sent, ok bool, _ error) {
+// CountSent adds one to the count of a row, and returns the result.
+func (d *DB) CountSent(tx *db.Tx, s Sent) (int, error) {
+	earlier, _, err := d.FindSent(tx, s)
+	if err != nil {
+		return 0, err
+	}
+	s = s.Replacing(earlier)
+	s.Count = earlier.Count + 1
+	return s.Count, d.PutSent(tx, s)
+}
+
+// Replacing returns s with the expiry of an earlier row, if that is later.
+func (s Sent) Replacing(earlier Sent) Sent {
+	s.Expires = max(s.Expires, earlier.Expires)
+	return s
+}
+
+var errSentDamaged = errors.New("the record of a sent post is damaged")
+
+// FindSent returns the stored row with the id of s. The result is zero if there is none, or it has expired.
+func (d *DB) FindSent(tx *db.Tx, s Sent) (found Sent, ok bool, _ error) {
 	value, ok, err := tablesOf(d).shards.Lookup(tx, s.key())
 	if err != nil || !ok {
 		return Sent{}, false, err
 	}
 	in := Varints{Rest: value}
-	s.Expires = int64(in.Next())
-	s.Digest = string(in.Bytes())
-	s.Detail = string(in.Bytes())
-	if in.Err != nil {
-		return Sent{}, false, fmt.Errorf("the record of a sent post is damaged: %w", in.Err)
+	found = Sent{Bucket: s.Bucket, ID: s.ID, Expires: int64(in.Next()), Digest: string(in.Bytes()), Detail: string(in.Bytes())}
+	if len(in.Rest) > 0 {
+		found.Count = int(in.Next())
 	}
-	return s, !d.clock.Expired(s.Expires, ReceiptLifetime), nil
+	if in.Err != nil {
+		return Sent{}, false, fmt.Errorf("%w: %w", errSentDamaged, in.Err)
+	}
+	if d.clock.Expired(found.Expires, ReceiptLifetime) {
+		return Sent{}, false, nil
+	}
+	return found, true, nil
 }
 
-func (d *DB) putSent(tx *db.Tx, s Sent) error {
-	value := binary.AppendUvarint(nil, uint64(s.Expires))
-	for _, part := range []string{s.Digest, s.Detail} {
-		value = binary.AppendUvarint(value, uint64(len(part)))
-		value = append(value, part...)
+// PutSent writes s.
+func (d *DB) PutSent(tx *db.Tx, s Sent) error {
+	value := appendTexts(binary.AppendUvarint(nil, uint64(s.Expires)), s.Digest, s.Detail)
+	if s.Count > 0 {
+		value = binary.AppendUvarint(value, uint64(s.Count))
 	}
 	if err := tablesOf(d).shards.Put(tx, s.key(), value); err != nil {
 		return err
 	}
 	return tablesOf(d).shards.Put(tx, rowKey{Space: spaceSentTTL, Slot: s.Bucket, At: s.Expires, Name: s.ID}, nil)
+}
+
+// appendTexts appends the length and the bytes of each text.
+func appendTexts(b []byte, texts ...string) []byte {
+	for _, text := range texts {
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+	}
+	return b
 }
 
 // SweepSent deletes the rows that have expired. Any node may call it.

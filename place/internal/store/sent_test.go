@@ -30,15 +30,18 @@ func TestSweepSentKeepsWhatHasNotExpired(t *testing.T) {
 		put := func(bucket int, id string, ttl time.Duration) Sent {
 			s := Sent{Bucket: bucket, ID: id, Expires: d.now() + ttl.Microseconds(), Digest: "digest", Detail: "detail"}
 			must(t, d.update(t.Context(), func(tx *db.Tx) error {
-				_, _, err := d.RenewSent(tx, s)
-				return err
+				earlier, _, err := d.FindSent(tx, s)
+				if err != nil {
+					return err
+				}
+				return d.PutSent(tx, s.Replacing(earlier))
 			}))
 			return s
 		}
 		expect := func(s Sent, want bool) {
 			t.Helper()
 			must(t, d.view(t.Context(), func(tx *db.Tx) error {
-				got, ok, err := d.findSent(tx, Sent{Bucket: s.Bucket, ID: s.ID})
+				got, ok, err := d.FindSent(tx, Sent{Bucket: s.Bucket, ID: s.ID})
 				if ok != want || ok && got != s {
 					t.Errorf("got %+v, %v; want %+v, %v", got, ok, s, want)
 				}
@@ -70,7 +73,7 @@ func TestSentFormat(t *testing.T) {
 		d := openStore(t, openDB(t))
 		declare(t, d, Kind{Name: "k", Shards: 1})
 		s := Sent{Bucket: 7, ID: "id", Expires: 946684800000000, Digest: "digest", Detail: "detail"}
-		must(t, d.update(t.Context(), func(tx *db.Tx) error { return d.putSent(tx, s) }))
+		must(t, d.update(t.Context(), func(tx *db.Tx) error { return d.PutSent(tx, s) }))
 		var text string
 		for _, row := range sentRows(t, d) {
 			key, err := hooks.EncodeKey(row.Key)
