@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +18,11 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -48,6 +50,13 @@ func (m runScript) Cast(_ *Diary, self *banyan.Self) error {
 	return service.Use[*diaries](self).attempt(self, m, place.Attempt(self))
 }
 
+// waitFor is the argument of a job that posts and enqueues in each run, and waits until a time.
+type waitFor struct {
+	Key   string
+	Until time.Time
+	Pause time.Duration
+}
+
 func init() {
 	banyan.RegisterCast[addNote]("%diary_add")
 	banyan.RegisterCast[runScript]("%diary_script")
@@ -69,29 +78,28 @@ type diaries struct {
 	kind    *place.Kind[*Diary]
 	note    *place.Job[[2]string]
 	script  *place.Job[runScript]
-	waiter  *place.Job[string]
+	waiter  *place.Job[waitFor]
 	results sync.Map // the key of a script to the chan error for its last attempt
 }
 
 var errRolledBack = errors.New("rolled back")
 
-func startDiaries(t *testing.T) *diaries {
+func startDiaries(t *testing.T, opts ...place.Option) *diaries {
 	d := &diaries{t: t, server: pgtest.New(t)}
 	d.kind = place.Entities("diary", func(context.Context, *banyan.Self) (*Diary, error) { return &Diary{}, nil },
-		place.Transactional(), place.Shards(1))
+		append(opts, place.Transactional(), place.Shards(1))...)
 	d.note = place.Jobs(t.Name()+"_note", func(ctx context.Context, arg [2]string) error {
 		return place.Post(ctx, d.kind.Of(arg[0]+"/jobs"), addNote{arg[1]})
 	})
 	d.script = place.Jobs(t.Name()+"_script", func(ctx context.Context, m runScript) error {
 		return d.attempt(ctx, m, place.Attempt(ctx))
 	})
-	var waits atomic.Int32
-	d.waiter = place.Jobs(t.Name()+"_waiter", func(ctx context.Context, key string) error {
-		err := d.transact(ctx, key, "a job:x")
-		if err == nil && waits.Add(1) < 4 {
-			return place.NotNow(errors.New("not paid yet"), time.Millisecond)
+	d.waiter = place.Jobs(t.Name()+"_waiter", func(ctx context.Context, w waitFor) error {
+		err := d.transact(ctx, w.Key, "a job:x")
+		if err == nil && time.Now().Before(w.Until) {
+			return place.NotNow(errors.New("not paid yet"), w.Pause)
 		}
-		d.result(key) <- err
+		d.result(w.Key) <- err
 		return nil
 	}, place.MaxAttempts(1))
 	routes := service.HTTP(func(*service.Service) http.Handler {
@@ -121,6 +129,18 @@ func (d *diaries) ctx() context.Context { return d.node.Context(d.t.Context()) }
 func (d *diaries) result(key string) chan error {
 	c, _ := d.results.LoadOrStore(key, make(chan error, 8))
 	return c.(chan error)
+}
+
+func (d *diaries) wantResult(t *testing.T, key string, want error) {
+	t.Helper()
+	select {
+	case err := <-d.result(key):
+		if !errors.Is(err, want) {
+			t.Errorf("%s: got %v, want %v", key, err, want)
+		}
+	case <-time.After(2 * time.Minute):
+		t.Fatalf("%s has not finished", key)
+	}
 }
 
 // attempt runs one attempt of a script. Each but the last then fails.
@@ -241,14 +261,7 @@ func TestWorkSendsOnceInOwnTransaction(t *testing.T) {
 		for _, c := range cases {
 			key := work + " " + c.name
 			t.Run(key, func(t *testing.T) {
-				select {
-				case err := <-d.result(key):
-					if !errors.Is(err, c.refusal) {
-						t.Errorf("got %v, want %v", err, c.refusal)
-					}
-				case <-time.After(time.Minute):
-					t.Fatal("the work has not finished")
-				}
+				d.wantResult(t, key, c.refusal)
 				d.wantNotes(t, key, c.posted, c.ofJobs)
 				letters := d.deadLetters(t, key)
 				if len(letters) != c.deadLetters || len(letters) > 0 && !strings.Contains(letters[0].Error, "in its place") {
@@ -299,12 +312,21 @@ func TestRequestSendsOnceInOwnTransaction(t *testing.T) {
 func TestWaitAfterOwnTransactionUsesNoAttempt(t *testing.T) {
 	t.Parallel()
 	d := startDiaries(t)
-	check(t, d.waiter.Enqueue(d.ctx(), "k"))
-	select {
-	case err := <-d.result("k"):
-		check(t, err)
-	case <-time.After(time.Minute):
-		t.Fatal("the job has not finished")
-	}
+	check(t, d.waiter.Enqueue(d.ctx(), waitFor{"k", time.Now().Add(2 * time.Second), time.Millisecond}))
+	d.wantResult(t, "k", nil)
 	d.wantNotes(t, "k", "a", "x")
+}
+
+func TestLateRepeatInOwnTransaction(t *testing.T) {
+	needs.Time(t)
+	t.Parallel()
+	d := startDiaries(t, place.KeepReceipts(time.Second))
+	nodelocal.Set(d.node.Node, placehook.Limits{Retention: time.Second}) // a trail then remembers for 41 seconds
+	until := time.Now().Add(43 * time.Second)
+	check(t, d.waiter.Enqueue(d.ctx(), waitFor{"renewed", until, 15 * time.Second}))
+	check(t, d.waiter.Enqueue(d.ctx(), waitFor{"late", until, 45 * time.Second}))
+	d.wantResult(t, "renewed", nil)
+	d.wantResult(t, "late", banyan.ErrReplyLost)
+	d.wantNotes(t, "renewed", "a", "x")
+	d.wantNotes(t, "late", "a", "x")
 }
