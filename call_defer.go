@@ -24,6 +24,8 @@ type deferredReply struct {
 	turn  uint64 // in which the reply was deferred, if the server has a gate
 	stamp string
 	audit *audit.Pending
+	// reclaimable says that the gate may answer instead, which is not an error of the handler.
+	reclaimable bool
 }
 
 // Defer takes over the reply of the call being served. The handler's own reply value is then ignored; an error it returns
@@ -53,7 +55,7 @@ func deferReply(self *Self, nilPointer any) deferredReply {
 		if d := c.deadline.Load(); d != 0 {
 			deadline = self.node.sched.Time(d)
 		}
-		l.turn = g.Defer(deadline)
+		l.turn, l.reclaimable = g.Defer(deadline)
 	}
 	return l
 }
@@ -140,6 +142,9 @@ func (l *deferredReply) answer(v parcel, err error) error {
 		if g != nil && l.stamp != "" { // a repeat may want it
 			_, own := l.p.mine()
 			g.Reply(&stampedReply{heldReply{reply: reply, err: err}, l.pl, l.stamp}, l.turn, own)
+		}
+		if l.reclaimable {
+			return nil
 		}
 		return ErrTimeout
 	}

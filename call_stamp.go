@@ -114,7 +114,7 @@ func (o *outgoing) callJournaled(ctx context.Context, j turn.Journal, call func(
 	reply, err := call()
 	if err == nil || ctx.Err() == nil || errors.Is(err, ErrNotDelivered) { // else the caller has given up
 		reply.box = pl.onHeap(reply)
-		j.Record(pl.pointer(reply.box), err)
+		err = j.Record(pl.pointer(reply.box), err)
 	}
 	return reply, err
 }
@@ -142,6 +142,8 @@ func (r *stampedReply) Unchanged() {
 		r.c.load = unchangedLoad
 	}
 }
+
+func (r *stampedReply) Reclaim() bool { return r.c != nil && r.p.takeTicket(r.c, r.gen) }
 
 func (r *stampedReply) Stamp() string { return r.stamp }
 

@@ -242,8 +242,9 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
 		var repeats []output
-		for _, o := range outputs {
+		for i, o := range outputs {
 			if o.call != nil {
+				outputs[i].hideFailedProbe()
 				repeats = append(repeats, a.calls.settle(o.call, effect, &added)...)
 			}
 		}
@@ -319,9 +320,9 @@ func (a *activation) rejectTurn(cause error) {
 	for i, o := range a.pending {
 		switch {
 		case o.turn == a.turn && o.call != nil && o.call.earlier != nil: // a probe
-			a.pending[i].reply = replayed{o.call.reply, o.call.earlier}
-			if refused := a.work().refused; refused == nil && !o.call.cause.probeFailed.Load() { // the handler has refused it
-				a.pending[i].reply = replaced{o.reply, cause}
+			a.pending[i].reply = replaced{o.reply, cause}
+			if a.work().refused != nil { // and not only by its handler
+				o.call.cause.probeFailed.Store(true)
 			}
 			o.call.outcome = o.call.earlier
 		case o.turn == a.turn:

@@ -64,6 +64,10 @@ type stampedCall struct {
 	cause   cause
 	// earlier is the stored outcome of a call that runs as a probe, or nil.
 	earlier []byte
+	// request answers a probe whose handler has deferred its reply.
+	request turn.Stamped
+	// hasReceipt says that its position has a receipt already, which a temporary error leaves as it is.
+	hasReceipt bool
 	// replaces says that the call has a stored outcome, which says that neither it nor its own calls changed anything.
 	replaces bool
 	moved    bool // its id is not that in text: see findElsewhere
@@ -144,7 +148,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	case found.Outcome != nil:
 		a.createsNothing()
 		replay(r, found.Outcome)
-		if found.Outcome[0] == outcomeUnchanged || c.replaysRollback(a, found.Outcome[0]) {
+		if c.replaysNoEffect(a, found) {
 			r.Unchanged()
 		}
 		l.renew(c, found)
@@ -155,6 +159,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 		c.open(a)
 		if c.earlier != nil {
 			a.work().atomic = true
+			c.request = r
 		}
 		l.serve(c)
 		return false
@@ -176,11 +181,16 @@ func (s *stamp) isOfRequest() bool {
 	return s.sort == stampDerived && s.work == "" && s.stableID == s.id
 }
 
-// replaysRollback reports whether a client's call gets the stored error of a turn that was rolled back. Its response
-// must be the same as the first.
-func (c *stampedCall) replaysRollback(a *activation, kind byte) bool {
-	ofClient := c.sort == stampOnce || c.isOfRequest()
-	return ofClient && a.d.saving == transactional && (kind == outcomeError || kind == outcomeRefusal)
+// replaysNoEffect reports whether a call gets the stored outcome of a turn that has changed nothing. The report must be
+// the same as for the first attempt.
+func (c *stampedCall) replaysNoEffect(a *activation, found store.Receipt) bool {
+	switch found.Outcome[0] {
+	case outcomeUnchanged:
+		return true
+	case outcomeRefusal:
+		return !parseDetail(found.Detail).callsChanged
+	}
+	return c.sort == stampOnce && a.d.saving == transactional && found.Outcome[0] == outcomeError
 }
 
 // open sets the times of a call whose handler is about to run, and returns its cause.
@@ -277,7 +287,7 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		return found, waits, err
 	}
 	found, err = l.receiptOf("", &c.stamp)
-	if position := c.position(); err == nil && c.rank > 0 && !c.isOwn(found) && (!c.first || found.Outcome != nil) {
+	if position := c.position(); err == nil && c.rank > 0 && !c.isOwn(found) && (!c.first || isTaken(found)) {
 		found, err = l.findElsewhere(c, found)
 		c.moved = c.position() != position
 		if err == nil && c.moved {
@@ -287,10 +297,18 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 			}
 		}
 	}
-	if err != nil || found.Outcome == nil {
+	if err != nil || !isTaken(found) {
 		return found, false, err
 	}
 	same := c.isOwn(found)
+	c.bound = isBound(found) && same
+	c.hasReceipt = found.Outcome != nil || !l.expiresSoon(found, c.ttl)
+	if isBound(found) && !same && !c.idempotent {
+		return found, false, c.mismatch()
+	}
+	if found.Outcome == nil {
+		return store.Receipt{}, false, nil
+	}
 	switch kind := found.Outcome[0]; {
 	case c.reopen && (kind == outcomeRefusal || kind == outcomeUnchanged):
 		c.replaces = kind == outcomeUnchanged && parseDetail(found.Detail).rank > 0 // 116a1a9d has not looked at its calls
@@ -312,12 +330,15 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 func (l *callLedger) receiptOf(prefix string, s *stamp) (found store.Receipt, err error) {
 	lasting, _ := s.lastingReceipt()
 	for _, id := range slices.Compact([]string{lasting, s.receiptID(), s.legacyReceiptID()}) {
-		found, err = l.findReceipt(prefix+id, s)
-		if err != nil || found.Outcome != nil {
-			break
+		r, err := l.findReceipt(prefix+id, s)
+		if err != nil || r.Outcome != nil {
+			return r, err
+		}
+		if !isBound(found) {
+			found = r
 		}
 	}
-	return found, err
+	return found, nil
 }
 
 // withCopy returns a receipt, and its copy if the stored work behind s needs one.
@@ -395,7 +416,10 @@ func (l *callLedger) storedReceipt(ctx context.Context, id string, s *stamp) (st
 		return store.Receipt{}, err
 	}
 	if len(r.Outcome) == 0 {
-		return store.Receipt{ID: id}, nil
+		if !isBound(r) {
+			return store.Receipt{ID: id}, nil
+		}
+		r.Outcome = nil
 	}
 	if s.reusable() && a.clock().Expired(r.Expires, max(s.ttl, a.d.keepsReceipts())) {
 		return store.Receipt{}, nil
@@ -487,9 +511,13 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 	if c.rank > 0 && c.outcome[0] == outcomeUnknown && !effect && !c.cause.changed.Load() {
 		c.stored = false // it is a read whose reply is too large, and which can be made again
 	}
+	c.bound = c.bound || c.rank > 0 && !effect && (c.cause.idUsed.Load() || c.cause.changed.Load())
+	c.callsChanged = !effect && c.cause.changed.Load()
 	if c.stored && !c.inRecord {
 		changes.add(c, c.outcome)
 		changes.list = append(changes.list, c.cause.dropTrail()...)
+	} else if c.bound && !c.hasReceipt {
+		changes.add(c, nil)
 	}
 	for _, r := range c.waiters {
 		replies = append(replies, output{reply: replayed{r, c.outcome}})

@@ -13,6 +13,11 @@ import (
 // A rerun may make the calls of a series in another order, because it ranges over a map or uses goroutines. So a call
 // that is not the first of its series leaves a second receipt, whose id depends on its message, and which points to its
 // position. A repeat at another position follows that, and takes the id of the first attempt.
+//
+// A call that has changed nothing leaves its position to whichever message comes there next. But the ids of its turn
+// derive from that position. If the handler has used them, the position is bound to the message: another one there
+// would pass for a repeat at other receivers and systems, while this one would get new ids. After a temporary error, a
+// receipt without an outcome holds the position.
 
 // outcomePointer begins the outcome of such a receipt. The position follows.
 const outcomePointer = '>'
@@ -41,9 +46,14 @@ func (s stamp) at(position string) stamp {
 // contentPosition does not depend on the order of calls. It is the position of a distinct call whose own is taken.
 func (s *stamp) contentPosition() string { return fmt.Sprintf("%x-%d", s.digest, s.rank) }
 
+// isBound reports whether only a repeat of its message may take the position of a receipt.
+func isBound(r store.Receipt) bool { return parseDetail(r.Detail).bound }
+
+func isTaken(r store.Receipt) bool { return r.Outcome != nil || isBound(r) }
+
 // isOwn reports whether a receipt of the series belongs to the call.
 func (s *stamp) isOwn(r store.Receipt) bool {
-	if r.Outcome == nil || !s.matches(fingerprint{r.Digest, r.Detail}) {
+	if !isTaken(r) || !s.matches(fingerprint{r.Digest, r.Detail}) {
 		return false
 	}
 	return s.rank == 0 || cmp.Or(parseDetail(r.Detail).rank, s.rank) == s.rank

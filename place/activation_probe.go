@@ -39,6 +39,22 @@ func (a *activation) judgeProbe() {
 	a.mu.Unlock()
 	stored := a.deleting || !a.work().changes.Empty() || !sameReminders(a.reminders.all(), a.record.Reminders)
 	if casts || stored || c.probeFailed.Load() || a.saved != nil && a.saved.changed() {
-		a.work().refuseTurn(errProbeFailed)
+		a.work().refuseTurn(c.failProbe())
+	}
+}
+
+// answerProbe is called when a turn has been rolled back. It answers a probe in place of a handler that has deferred
+// its reply, and may never give it.
+func (a *activation) answerProbe() {
+	if c := a.cause.Load(); c.isProbe() && c.call.request.Reclaim() {
+		replay(c.call.request, c.call.earlier)
+		a.Reply(c.call.request, a.turn, false)
+	}
+}
+
+// hideFailedProbe makes the reply to a probe that has tried to change something the earlier one. With mu held.
+func (o *output) hideFailedProbe() {
+	if c := o.call; c != nil && c.earlier != nil && c.cause.probeFailed.Load() {
+		o.reply, c.outcome = replayed{c.reply, c.earlier}, c.earlier
 	}
 }

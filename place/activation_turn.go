@@ -217,8 +217,10 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		if c := a.cause.Load(); c != nil && err != nil {
 			c.closeTrail()
 		}
-		if _, refused := errors.AsType[refusedChange](err); refused && a.d.saving.gated() && (a.hasReplied() || a.machine.runsHeldPost()) {
+		_, refused := errors.AsType[refusedChange](err)
+		if refused && a.d.saving.gated() && (a.hasReplied() || a.machine.runsHeldPost() || a.cause.Load().isProbe()) {
 			err = a.rollBack(err)
+			a.answerProbe()
 		} else if err != nil {
 			a.abandon(err)
 			if refused && a.work().writingCall == "" && errors.Is(err, ErrTaken) {

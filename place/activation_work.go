@@ -13,6 +13,7 @@ type turnWork struct {
 	a *activation
 
 	changes   store.Changes // that have not been staged
+	posts     []rankedPost  // among the changes
 	itemsSize int           // of the posts, jobs, log entries and statements among them
 	castsSize int           // of the casts that are held
 	due       int           // posts and jobs among the changes that are not delayed
@@ -67,6 +68,7 @@ func (w *turnWork) attemptNumber() int {
 
 // takeChanges returns the changes, and forgets them.
 func (w *turnWork) takeChanges() store.Changes {
+	w.rankPosts()
 	changes := w.changes
 	w.changes = store.Changes{}
 	w.itemsSize, w.due, w.numbered = 0, 0, 0

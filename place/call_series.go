@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/place/internal/premise"
 )
 
 // Work runs from the top each time, so it makes the same calls. The calls of one type to one receiver are a series, and
@@ -40,17 +41,19 @@ func rerunnerOf(ctx context.Context) rerunner {
 
 // noteOwnEffect is called before the work of ctx sends something that has no position in a series.
 func noteOwnEffect(ctx context.Context, to string) error {
-	if r := liveRun(ctx); r != nil {
-		r.builtOn(to)
-	}
 	c := liveCause(ctx)
-	if c == nil {
-		return nil
-	}
 	if c.isProbe() {
 		return c.failProbe()
 	}
-	c.builtOnLast()
+	if err := beforeUntracked(ctx, to); err != nil {
+		return err
+	}
+	if r := liveRun(ctx); r != nil {
+		r.builtOn(to, premise.Untracked)
+	} else if c != nil {
+		c.builtOnLast()
+		c.noteChange(to, premise.Untracked)
+	}
 	return nil
 }
 
@@ -83,12 +86,26 @@ func (n *nestedCall) loadTrail() (*calltrail.Attempt, error) {
 	return n.cause.loadTrail()
 }
 
+// sendID identifies the call to package premise, regardless of the order of its series.
+func (n *nestedCall) sendID() string { return digestOf(n.prefix, n.contentPosition()) }
+
+func (n *nestedCall) premises() *premise.Run {
+	if n.run != nil {
+		return n.run.premises.Load()
+	}
+	return n.cause.premises.Load()
+}
+
 func (n *nestedCall) end(end callEnd) {
-	switch {
-	case !n.writes:
-	case n.run != nil:
+	if !n.writes {
+		return
+	}
+	if premises := n.premises(); premises != nil && end.isHarmless() {
+		premises.Harmless(n.sendID())
+	}
+	if n.run != nil {
 		n.run.callEnded(n, end)
-	default:
+	} else {
 		n.cause.callEnded(n, end)
 	}
 }
@@ -103,6 +120,9 @@ type callEnd struct {
 func (e callEnd) mayHaveChanged() bool {
 	return !e.unchanged && !errors.Is(e.err, banyan.ErrNotDelivered)
 }
+
+// isHarmless reports whether the receiver has answered that no run has had an effect with the call.
+func (e callEnd) isHarmless() bool { return e.deduplicated && e.unchanged }
 
 var errDiverged = fmt.Errorf("%w: an earlier run of this work sent another message in its place; send the same messages in "+
 	"the same order in each run, with ids from place.NewID, or name a new message with place.Once", ErrKeyReused)

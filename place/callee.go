@@ -53,24 +53,34 @@ func (p *Placer) placesState(handles reflect.Type) (is placedState) {
 	if known, ok := p.callees.states.Load(handles); ok {
 		return known.(placedState)
 	}
-	add := func(d *declaration) {
+	for d := range p.declarations {
 		if d.state != nil && !d.isShard && d.state.AssignableTo(handles) {
 			is = placedState{true, is.saved || d.saving != unsaved}
 		}
 	}
+	p.callees.states.Store(handles, is)
+	return is
+}
+
+// declarations yields those of the node's singletons, kinds and children of trees.
+func (p *Placer) declarations(yield func(*declaration) bool) {
 	for d := range p.slots {
-		add(d)
+		if !yield(d) {
+			return
+		}
 	}
 	for k := range p.kinds {
-		add(k.d)
+		if !yield(k.d) {
+			return
+		}
 	}
 	for t := range p.trees {
 		for _, c := range t.children {
-			add(c.typed())
+			if !yield(c.typed()) {
+				return
+			}
 		}
 	}
-	p.callees.states.Store(handles, is)
-	return is
 }
 
 // mayBePlaced rules out most other servers without asking their node.

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/premise"
 )
 
 // A handler may run again until its turn commits. Each run has the same cause, and derives the ids of its calls from
@@ -33,6 +34,7 @@ func TurnID(self *banyan.Self) string {
 		return ""
 	}
 	if c := a.cause.Load(); c != nil {
+		c.idUsed.Store(true)
 		return turnIDOf(a.name, c.id())
 	}
 	if a.standIn != nil && a.standIn.stamp != "" {
@@ -55,6 +57,8 @@ type cause struct {
 	lineage
 	added positions
 	sent  positions // see sentRows
+	// premises is nil before the first read.
+	premises atomic.Pointer[premise.Run]
 
 	// See stamp.work, and once_trail.go.
 	work    string
@@ -69,6 +73,8 @@ type cause struct {
 	probeFailed atomic.Bool
 	// changed says that a call or a transaction of this run may have had an effect.
 	changed atomic.Bool
+	// idUsed says that the handler has got an id that derives from this one, which another system may know by now.
+	idUsed atomic.Bool
 
 	// occurrence is when a reminder was due, or 0. catchesUp says that it is handled on its own after a restore.
 	occurrence int64
@@ -130,6 +136,9 @@ func liveCause(ctx context.Context) *cause {
 func (c *cause) mayRerun() bool {
 	if c == nil || time.Until(c.until) <= 0 {
 		return false
+	}
+	if c.probeFailed.Load() { // its goroutines must have no effect either, however late they send
+		return true
 	}
 	c.a.mu.Lock()
 	defer c.a.mu.Unlock()
@@ -203,12 +212,22 @@ func (c *cause) builtOnLast() {
 	}
 }
 
+// noteChange is premise.Run.Changed, for a turn that may not have read anything yet.
+func (c *cause) noteChange(to, send string) {
+	if premises := c.premises.Load(); premises != nil {
+		premises.Changed(to, send)
+	}
+}
+
 // callEnded is the turn's part of nestedCall.end.
 func (c *cause) callEnded(n *nestedCall, end callEnd) {
 	if c.isProbe() && !end.unchanged {
 		c.probeFailed.Store(true)
 	} else if end.deduplicated && end.mayHaveChanged() {
 		c.changed.Store(true)
+	}
+	if end.mayHaveChanged() {
+		c.noteChange(n.to, n.sendID())
 	}
 	c.a.mu.Lock()
 	defer c.a.mu.Unlock()
@@ -253,6 +272,9 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 	if t.late && (!n.writes || idempotent) { // a repeat does no harm, unless its handler calls
 		t.journal = nil
 	}
+	if readOnly && to.Receipts {
+		t.journal = readJournal{ctx, to.Name, placehook.ComparedValue(ctx, query)}
+	}
 	t.causeOnly, t.idempotent = readOnly || !to.Receipts, idempotent
 	t.resends = to.Receipts && (to.Transactional || !readOnly)
 	return t, nil
@@ -267,6 +289,12 @@ func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntr
 	trail, err := n.loadTrail()
 	if err == nil {
 		err = t.follow(ctx, trail, to)
+	}
+	if premises := n.premises(); err == nil && premises != nil && n.writes {
+		err = premises.Before(ctx, to, n.sendID())
+		if err != nil && t.ended != nil {
+			t.ended(calltrail.Unsent)
+		}
 	}
 	if err != nil {
 		n.end(callEnd{err: banyan.ErrNotDelivered})

@@ -23,6 +23,7 @@ import (
 func (c *cause) failed(err error) {
 	c.unfinished = true
 	c.closeTrail()
+	releasePremises(c.a.tenure.p.life, c.premises.Load())
 	c.a.mu.Lock()
 	var last []answered
 	if c.nested != nil {

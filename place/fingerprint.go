@@ -37,6 +37,13 @@ type detail struct {
 	rank int
 	// sender is the digest of turn.Request.Identity, or "". Calls in which it differs are not repeats.
 	sender string
+	receiptFlags
+}
+
+// receiptFlags describe a derived call that has not changed its receiver. Only receipts have them.
+type receiptFlags struct {
+	bound        bool // no other message may take its position: see activation_order.go
+	callsChanged bool // what its handler has sent may have had an effect
 }
 
 const (
@@ -53,7 +60,8 @@ func (d detail) encode() string {
 	for _, part := range []string{d.request, d.columns, d.earlier} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
-	ranked := d.rank > 0 || d.sender != ""
+	flags := flagIf(d.bound, 1) | flagIf(d.callsChanged, 2)
+	ranked := d.rank > 0 || d.sender != "" || flags != 0
 	if d.instance != "" || d.origin != "" || ranked {
 		b = append(binary.AppendUvarint(b, uint64(len(d.instance))), d.instance...)
 	}
@@ -63,8 +71,11 @@ func (d detail) encode() string {
 	if ranked {
 		b = binary.AppendUvarint(b, uint64(d.rank))
 	}
-	if d.sender != "" {
+	if d.sender != "" || flags != 0 {
 		b = append(binary.AppendUvarint(b, uint64(len(d.sender))), d.sender...)
+	}
+	if flags != 0 {
+		b = binary.AppendUvarint(b, flags)
 	}
 	return string(b)
 }
@@ -87,6 +98,10 @@ func parseDetail(text string) detail {
 	}
 	if len(in.Rest) > 0 {
 		d.sender = string(in.Bytes())
+	}
+	if len(in.Rest) > 0 {
+		flags := in.Next()
+		d.bound, d.callsChanged = flags&1 != 0, flags&2 != 0
 	}
 	return d
 }
@@ -201,22 +216,22 @@ func (f fingerprint) within(request string) fingerprint {
 	return fingerprint{digestOf(f.digest, request), d.encode()}
 }
 
-// nestedFingerprint ignores times. It is zero for a message that cannot be compared.
+// fingerprintOf ignores times. It is zero for a message that cannot be compared.
+func fingerprintOf(message reflect.Value) fingerprint {
+	content, err := codec.Content(message, false)
+	if err != nil {
+		return fingerprint{}
+	}
+	return fingerprint{digestOf(string(content)), detail{columns: columnsOf(message, "", false)}.encode()}
+}
+
+// nestedFingerprint is fingerprintOf for a message whose stored receipt may have no detail.
 func nestedFingerprint(message reflect.Value) fingerprint {
 	digest, d, err := describeMessage(message, false)
 	if err != nil {
 		return fingerprint{}
 	}
 	return fingerprint{digest, d.encode()}
-}
-
-// runFingerprint is nestedFingerprint for a call of a workRun, whose receipts all have a detail.
-func runFingerprint(message reflect.Value) fingerprint {
-	content, err := codec.Content(message, false)
-	if err != nil {
-		return fingerprint{}
-	}
-	return fingerprint{digestOf(string(content)), detail{columns: columnsOf(message, "", false)}.encode()}
 }
 
 // messageName is the same in all builds for a registered message.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -24,7 +25,7 @@ import (
 // work that is added again by a rerun, a retried dead letter or a restored cluster must get the same ones.
 //
 //	added by                               the id derives from
-//	a turn, if it is a post                its cause, the receiver, type and name, and its position among those
+//	a turn, if it is a post                its cause, the receiver, type and name, and its rank among those, by content
 //	a turn, if it is a job                 its cause, the type, the name or argument, and its position among equals
 //	other work, or a turn's goroutine      that work, the name or content, and its position among equals
 //	the result of a job                    the id of the job
@@ -57,6 +58,7 @@ type positions struct {
 	mu    sync.Mutex // a leaf
 	count map[sortKey]int32
 	free  map[sortKey][]int32 // the positions below count that transactions have released, in order: see nextIn
+	token string              // see runToken
 }
 
 // sortKey is a result of digestOf.
@@ -135,8 +137,8 @@ func (c *cause) mayShareID() bool {
 	return c.instance != "" || c.call != nil && (c.call.reusable() || c.call.idempotent)
 }
 
-// identify gives an id to a post or a job of the open turn. argument is that of a job, and invalid for a post.
-func (w *turnWork) identify(item *store.Item, argument reflect.Value) {
+// identify gives an id to a post or a job of the open turn. content is its message or argument.
+func (w *turnWork) identify(item *store.Item, content reflect.Value) {
 	a := w.a
 	c := a.cause.Load()
 	if c == nil {
@@ -146,15 +148,45 @@ func (w *turnWork) identify(item *store.Item, argument reflect.Value) {
 	name := item.Named
 	if a.d.name == deskKind { // it adds one job in each turn: see cronTime
 		name = ""
-	} else if name == "" && argument.IsValid() {
-		name = "\x00" + contentOf(argument)
+	} else if name == "" && content.IsValid() && item.To == "" {
+		name = "\x00" + contentOf(content)
 	}
-	item.ID = c.added.next(digestOf(c.root(), item.To, item.Key, item.Name, name))
+	sort := digestOf(c.root(), item.To, item.Key, item.Name, name)
+	item.ID = c.added.next(sort)
+	if name == "" && content.IsValid() && item.To != "" && !c.postponed {
+		w.posts = append(w.posts, rankedPost{sort, contentOf(content), item.ID})
+	}
 	item.Instance = c.instanceOfWork()
 	if c.postponed {
 		item.ID = postponedID(item.ID, string(item.Data))
 	} else {
 		c.assigned = append(c.assigned, item.ID)
+	}
+}
+
+// rankedPost is a post of the open turn, with the id that its position has given it.
+type rankedPost struct{ sort, content, id string }
+
+// rankPosts exchanges ids among the posts of one type to one receiver, so that they follow the order of their contents,
+// and not that of a map. A build whose messages have another field usually gives them the same order.
+func (w *turnWork) rankPosts() {
+	posts := w.posts
+	w.posts = nil
+	if len(posts) < 2 {
+		return
+	}
+	byID := map[string]*store.Item{}
+	for i := range w.changes.Items {
+		byID[w.changes.Items[i].ID] = &w.changes.Items[i].Item
+	}
+	posts = slices.DeleteFunc(posts, func(p rankedPost) bool { return byID[p.id] == nil }) // it was refused
+	coldsort.Stable(posts, func(a, b rankedPost) int { return cmp.Compare(a.sort, b.sort) })
+	ranked := slices.Clone(posts)
+	coldsort.Stable(ranked, func(a, b rankedPost) int {
+		return cmp.Or(cmp.Compare(a.sort, b.sort), cmp.Compare(a.content, b.content))
+	})
+	for i, post := range ranked {
+		byID[post.id].ID = posts[i].id
 	}
 }
 
@@ -221,6 +253,7 @@ func reminderCause(r store.Reminder, next time.Time) (id string, l lineage) {
 // positions must stay free for the run that handles the message.
 func (w *turnWork) reidentifyPostponed(c *cause) {
 	a := w.a
+	w.rankPosts()
 	assigned := map[string]bool{}
 	for _, id := range c.assigned {
 		assigned[id] = true
@@ -280,8 +313,11 @@ func NewID(ctx context.Context) string {
 	var scope string
 	if r := runOf(ctx); r != nil && r.ready() == nil { // the next round of a job may have the same root
 		scope = strconv.FormatUint(r.trail.Epoch(), 10)
-	} else if c, _ := turn.CauseOf(ctx).(*cause); c != nil && c.call != nil && c.call.reusable() {
-		scope = c.call.digest // a key that has expired may be used for another message
+	} else if c, _ := turn.CauseOf(ctx).(*cause); c != nil {
+		c.idUsed.Store(true)
+		if c.call != nil && c.call.reusable() {
+			scope = c.call.digest // a key that has expired may be used for another message
+		}
 	}
 	id, _ := internals{}.DeriveID(ctx, "\x00id"+scope) // after an error, the work cannot send the id to an entity
 	return cmp.Or(id, rand.Text())

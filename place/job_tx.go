@@ -99,7 +99,7 @@ func (j txJob) join(ctx context.Context) (bool, error) {
 			if a == nil {
 				return fmt.Errorf("place: add job %q: %w", j.d.name, errTurnKilled)
 			}
-			o.argument = copied.Elem()
+			o.content = copied.Elem()
 			return a.work().enqueueItem("job", item, o, nil)
 		}, err
 	}

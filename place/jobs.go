@@ -167,7 +167,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
 		o := combine(opts)
-		o.argument = reflect.ValueOf(&arg).Elem()
+		o.content = reflect.ValueOf(&arg).Elem()
 		if err == nil && inTx(ctx) {
 			if joined, err := j.addWithTx(ctx, item, arg, o, inTurn, key); joined {
 				return err

@@ -139,7 +139,7 @@ func (j *journalEntry) Replay(reply turn.ReplyPointer) (done bool, err error) {
 }
 
 // Record implements turn.Journal.
-func (j *journalEntry) Record(reply turn.ReplyPointer, err error) {
+func (j *journalEntry) Record(reply turn.ReplyPointer, err error) error {
 	_, ofRuntime := err.(*banyan.OpError)
 	switch {
 	case !j.begun:
@@ -148,6 +148,7 @@ func (j *journalEntry) Record(reply turn.ReplyPointer, err error) {
 	case !ofRuntime:
 		j.cause.a.calls.commitReceipt(nil, j.receipts(encodeOutcome(reply, err))...)
 	}
+	return err
 }
 
 // commitReceipt stages a receipt apart from the open turn. done, which may be nil, gets the result of the commit. An
@@ -203,7 +204,7 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 	if !done {
 		r, err = do()
 		if !classify(err).Maybe {
-			t.journal.Record(&r, err)
+			err = t.journal.Record(&r, err)
 		}
 	}
 	t.causeOnly = true

@@ -108,9 +108,9 @@ func (o *owedReplies) debtors() map[*activation]bool {
 }
 
 // Defer implements turn.Gate.
-func (a *activation) Defer(deadline time.Time) uint64 {
+func (a *activation) Defer(deadline time.Time) (turn uint64, reclaimable bool) {
 	if a.work().writingCall == "" {
-		return a.turn
+		return a.turn, false
 	}
 	if deadline.IsZero() {
 		deadline = time.Now().Add(time.Hour)
@@ -120,7 +120,7 @@ func (a *activation) Defer(deadline time.Time) uint64 {
 	if l := a.tenure.lingering(); l != nil {
 		l.deferring.Store(deferredType{a.d, a.work().writingCall}, nil)
 	}
-	return a.turn
+	return a.turn, a.cause.Load().isProbe()
 }
 
 // mayLeave reports whether the tenure's processes may be stopped for a move now. Otherwise ask again after lingerPoll.

@@ -62,7 +62,7 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 			names = append(names, e.ID, e.Cursor)
 		}
 		if len(batch) > 1 && !sends.Load() {
-			split, err := runBatch(context.WithValue(ctx, batchKey{}, names), func(ctx context.Context) error { return run(ctx, batch) })
+			split, err := runBatch(context.WithValue(ctx, batchKey{}, names), name, func(ctx context.Context) error { return run(ctx, batch) })
 			if !split {
 				return err
 			}

@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -72,6 +73,8 @@ type stamp struct {
 
 	// rank is the position of a derived call among those of its series with an equal message, or 0 if it is not known.
 	rank int
+	// receiptFlags are set by the receiver, and are not encoded.
+	receiptFlags
 
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
@@ -232,7 +235,7 @@ func (s *stamp) storedDetail() string {
 		return s.detail
 	}
 	d := parseDetail(s.detail)
-	d.instance, d.rank = s.instance, s.rank
+	d.instance, d.rank, d.receiptFlags = s.instance, s.rank, s.receiptFlags
 	if s.sort == stampOnce {
 		d.origin = s.origin
 	}
@@ -422,11 +425,11 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 	if r != nil && !readOnly {
 		return r.ticket(ctx, to.callee(), to.d.keepsReceipts(), query, deadline)
 	}
-	if r != nil && r.id != "" { // a request may read before it knows its user
+	if r != nil && r.id != "" {
 		return r.readTicket(ctx, to.callee(), query, deadline)
 	}
 	resends := to.d.saving == transactional && to.hasRows()
-	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
+	if !resends && !idempotent && (r == nil || !to.hasRows()) { // the call is never resent, so there is no repeat to recognize
 		return nil, nil
 	}
 	from := to.caller()
@@ -434,6 +437,9 @@ func ticketFor(ctx context.Context, to target, query any, key turn.Key, deadline
 	t.sort, t.caller, t.ttl = stampNumbered, from.id, time.Until(deadline)+clockSkew
 	// A read can simply run again, and a process without rows has nowhere to store a reply.
 	t.causeOnly, t.idempotent = readOnly || !to.hasRows(), idempotent
+	if r != nil && to.hasRows() { // a request may read before it knows its user, and a batch has no id
+		t.journal = readJournal{ctx, to.name(), placehook.ComparedValue(ctx, query)}
+	}
 	t.pending = from.acksFor(to.node)
 	if t.pending != nil {
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher

@@ -81,7 +81,7 @@ func (j tooOld) Replay(turn.ReplyPointer) (done bool, _ error) {
 	return true, &banyan.OpError{Op: "call", To: j.to, Err: Permanent(errTooOld)}
 }
 
-func (tooOld) Record(turn.ReplyPointer, error) {}
+func (tooOld) Record(_ turn.ReplyPointer, err error) error { return err }
 
 func deliveryOf(err error) calltrail.Delivery {
 	switch {

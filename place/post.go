@@ -98,6 +98,7 @@ func dispatchPost(ctx context.Context, to target, item store.Item, m any, o post
 	}
 	tx := usersql.TxOf(ctx)
 	if a, _ := hooks.Sender(ctx).(*activation); tx == nil && a != nil && a.d.saving != unsaved {
+		o.content = message
 		return a.work().enqueueItem("post", row.item, o, err)
 	}
 	switch {
@@ -174,7 +175,7 @@ func (o postOptions) asPostOptions() postOptions { return o }
 
 type postOptions struct {
 	key           turn.Key
-	argument      reflect.Value // of a job that a turn adds
+	content       reflect.Value // the message or the argument of what a turn adds
 	delay         time.Duration
 	name          string
 	named, urgent bool
@@ -333,7 +334,7 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 		err = o.applyTo(&item, a.clock())
 	}
 	if err == nil && item.ID == "" {
-		w.identify(&item, o.argument)
+		w.identify(&item, o.content)
 	}
 	if err == nil && !w.fits(item.Size()) {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+

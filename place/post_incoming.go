@@ -4,10 +4,8 @@ package place
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
-	"math"
-	"math/rand/v2"
-	"strconv"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
@@ -51,20 +49,14 @@ func (r *txRow) tag(ctx context.Context) (*sentRows, error) {
 	return sent, nil
 }
 
-// runToken returns a random text that is the same for all calls. It is kept as the counts of sorts that no work has.
-func (p *positions) runToken() (token string) {
+// runToken returns a random text that is the same for all calls.
+func (p *positions) runToken() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count == nil {
-		p.count = map[sortKey]int32{}
+	if p.token == "" {
+		p.token = digestOf(rand.Text())
 	}
-	for _, half := range []sortKey{{1}, {2}} {
-		if p.count[half] == 0 {
-			p.count[half] = 1 + rand.Int32N(math.MaxInt32)
-		}
-		token += strconv.Itoa(int(p.count[half])) + " "
-	}
-	return digestOf(token)
+	return p.token
 }
 
 // reached returns the highest position of a sort that is in use.

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/txwork"
+	"github.com/banyan-go/banyan/place/internal/premise"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -65,9 +66,9 @@ func sentScopeOf(ctx context.Context, to target) (*sentScope, error) {
 		if err := r.ready(); err != nil {
 			return nil, err
 		}
-		r.mu.Lock()
-		r.mayChange(to.name())
-		r.mu.Unlock()
+		if err := beforeUntracked(ctx, to.name()); err != nil {
+			return nil, err
+		}
 		return &sentScope{id: r.sends, positions: &r.sent, trail: r.trail, ttl: r.lifetime(to.d.keepsReceipts()),
 			bucket: store.BucketOf(to.name()), request: r.request, run: r}, nil
 	}
@@ -78,7 +79,11 @@ func sentScopeOf(ctx context.Context, to target) (*sentScope, error) {
 	if c.isProbe() {
 		return nil, c.failProbe()
 	}
+	if err := beforeUntracked(ctx, to.name()); err != nil {
+		return nil, err
+	}
 	c.changed.Store(true)
+	c.noteChange(to.name(), premise.Untracked)
 	ttl := max(time.Until(c.until), c.workTTL)
 	c.keepKeyUntil(c.a.clock().Now().Add(ttl + clockSkew))
 	trail, err := c.loadTrail()
@@ -224,7 +229,7 @@ func (s *sentRows) end(err error) {
 		run.trail.OfRound(digestOf(s.to, t.receiptID()))
 	}
 	if !errors.Is(err, banyan.ErrNotDelivered) {
-		run.builtOn(s.to)
+		run.builtOn(s.to, premise.Untracked)
 	}
 	if err == nil && s.byPosition != nil && !s.unlogged {
 		run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})

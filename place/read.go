@@ -20,7 +20,8 @@ import (
 )
 
 // Peek returns the committed state of the entity with the given key. found is false if no state is stored. Peek
-// does not start the entity or write anything, and sees every turn that was acknowledged before the call.
+// does not start the entity or write anything, and sees every turn that was acknowledged before the call. Work that
+// has peeked at an entity and then changed it gets the same state in its retries.
 //
 // The constructor is not called, so fields that are not stored have their zero values. The caller owns the
 // returned state.
@@ -35,6 +36,9 @@ func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, er
 	var stored storedState
 	if err == nil {
 		stored, err = r.peek(ctx, key)
+		if err == nil {
+			err = observeRead(ctx, k.entityName(key), reflect.ValueOf(struct{}{}), &stored, nil)
+		}
 	}
 	var decoded decodedState
 	if err == nil && stored.Exists {

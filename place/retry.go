@@ -45,7 +45,8 @@ func Permanent(err error) error {
 //	return place.Continue(ctx, time.Minute)
 //
 // The next run is new work: its calls, posts and jobs take effect even if they equal those of this run. To run the
-// same work again later, return [NotNow]. [JobID] stays the same in both cases.
+// same work again later, return [NotNow]. [JobID] stays the same in both cases, so take an ID for one
+// round from [NewID].
 //
 // A result that is joined with another error is a failure, and the same work runs again. Outside a job, Continue
 // returns a [Permanent] error.

@@ -7,50 +7,84 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/logs"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// A log entry and a request store no trail before they send, so a node remembers the outcomes of the runs that have
-// failed on it. A run that finds none gets all stored outcomes. If it fails because of one, the next run on that node
-// asks again. The hold of an entry stores its calls, so that a late retry is refused.
+// A log entry and a request have no row that says whether an earlier run has ended, and two runs of a request may be
+// under way together. So they get all stored outcomes, unless a run has failed on this node: then they ask again where
+// package premise allows it. The hold of an entry stores its calls, so that a late retry is refused.
 
-// rowlessTrails has them by workID.sends.
-type rowlessTrails struct{ recentMap[string, []byte] }
+// failedRuns has the workID.sends of such work.
+type failedRuns struct{ recentMap[string, bool] }
 
-const maxRowlessTrails = 1 << 13
+const maxFailedRuns = 1 << 13
 
-func trailsOf(ctx context.Context) *rowlessTrails {
-	return nodelocal.Shared[rowlessTrails](banyan.NodeOf(ctx))
+func failedRunsOf(ctx context.Context) *failedRuns {
+	return nodelocal.Shared[failedRuns](banyan.NodeOf(ctx))
 }
 
 // resumeRowless sets the trail of a run whose ids are set. calls is a stored trail, or empty.
 func (r *workRun) resumeRowless(ctx context.Context, calls []byte) {
-	stored := trailsOf(ctx).take(r.sends)
-	if stored == nil {
-		stored = calltrail.Unknown()
-	}
-	if len(calls) > 0 {
-		stored = calltrail.WithCalls(stored, calls)
+	r.replays = !failedRunsOf(ctx).take(r.sends)
+	if len(calls) == 0 {
+		calls = calltrail.Unknown()
 	}
 	lifetime := internals{}.ReceiptLifetime(ctx, retry.Policy{}, 2)
-	r.trail = calltrail.Resume(stored, lifetime, func(context.Context, []byte) error { return nil })
+	r.trail = calltrail.Resume(calls, lifetime, func(context.Context, []byte) error { return nil })
 }
 
-// failRowless ends a run that has failed and is expected again. It returns its trail.
-func (r *workRun) failRowless(ctx context.Context, err error) []byte {
-	r.failed(err)
-	r.trail.Use() // so that Close returns the trail
-	trail := r.trail.Close()
-	if outcomes := calltrail.Outcomes(trail); outcomes != nil {
-		trailsOf(ctx).put(r.sends, outcomes, maxRowlessTrails)
+// failRowless ends a run that has failed and is expected again. It returns the error to report.
+func (r *workRun) failRowless(ctx context.Context, err error) error {
+	failedRunsOf(ctx).put(r.sends, true, maxFailedRuns)
+	return r.end(ctx, err)
+}
+
+// consumerMark is a row which says that the entries of a consumer have premises. A batch has none, so it must not read.
+type consumerMark string
+
+// consumerMarks has the times at which a node has last written them.
+type consumerMarks struct {
+	recentMap[consumerMark, time.Time]
+}
+
+func (m consumerMark) row() store.Sent {
+	id := deriveID(consumerPrefix, string(m), "premises")
+	return store.Sent{Bucket: store.BucketOf(id), ID: id}
+}
+
+// set writes the row, which outlasts the premises that are written until it is set again.
+func (m consumerMark) set(ctx context.Context, p *Placer, ttl time.Duration) error {
+	const period = time.Hour
+	now, marks := p.clock.Now(), nodelocal.Shared[consumerMarks](p.node)
+	if written, ok := marks.get(m); ok && now.Sub(written) < period {
+		return nil
 	}
-	return trail
+	row := m.row()
+	row.Expires = storedTime(now.Add(ttl + period))
+	err := dbHooks.Update(ctx, p.db, func(tx *db.Tx) error { return p.store.PutSent(tx, row) })
+	if err == nil {
+		marks.put(m, now, maxFailedRuns)
+	}
+	return err
+}
+
+func (m consumerMark) isSet(ctx context.Context, p *Placer) (found bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	err := dbHooks.View(ctx, p.db, func(tx *db.Tx) (err error) {
+		_, found, err = p.store.FindSent(tx, m.row())
+		return err
+	})
+	return found, premiseError(err)
 }
 
 // runEntry calls the function of a consumer with one entry. An entry that has the id of an earlier one, and another
@@ -64,10 +98,14 @@ func runEntry(ctx context.Context, consumer, id, cursor string, run func(context
 		held = &logs.Trail{}
 	}
 	r.resumeRowless(ctx, []byte(held.Calls))
+	r.consumer = consumerMark(consumer)
 	err := run(turn.WithCause(ctx, r))
-	if err != nil {
-		held.Calls = string(r.failRowless(ctx, err))
+	if err == nil {
+		return nil
 	}
+	err = r.failRowless(ctx, err)
+	r.trail.Use() // so that Close returns the trail
+	held.Calls = string(r.trail.Close())
 	return err
 }
 
@@ -75,8 +113,9 @@ var errBatchSends = fmt.Errorf("%w: the entries of this batch are delivered agai
 	"sends takes effect once", context.Canceled)
 
 // runBatch calls the function of a consumer with several entries. Batches differ between runs, so nothing identifies
-// what one sends without a key. The first such send is refused, and cancels the call.
-func runBatch(ctx context.Context, run func(context.Context) error) (sends bool, _ error) {
+// what one sends without a key. The first such send is refused, and cancels the call. So does a read, if it may be the
+// premise of what an entry has sent.
+func runBatch(ctx context.Context, consumer string, run func(context.Context) error) (sends bool, _ error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var returned atomic.Bool
@@ -87,6 +126,19 @@ func runBatch(ctx context.Context, run func(context.Context) error) (sends bool,
 		}
 		cancel(errBatchSends)
 		return errBatchSends
+	}
+	var unmarked atomic.Bool
+	r.beforeRead = func(ctx context.Context) (string, error) {
+		found, ok := placers.Load(banyan.NodeOf(ctx))
+		if !ok || unmarked.Load() || returned.Load() {
+			return "", nil
+		}
+		marked, err := consumerMark(consumer).isSet(ctx, found.(*Placer))
+		if marked {
+			return "", r.ready()
+		}
+		unmarked.Store(err == nil)
+		return "", err
 	}
 	err := run(turn.WithCause(ctx, r))
 	returned.Store(true)

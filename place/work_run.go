@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/premise"
 )
 
 // workRun is one run of a job, a step, a log entry or a request with an idempotency key. It is to them what a cause is
@@ -38,9 +39,20 @@ type workRun struct {
 	// done says that the work has succeeded and is not run again. Goroutines that outlive it make ordinary calls.
 	done atomic.Bool
 
+	// premises is nil until the run has read or called something.
+	premises atomic.Pointer[premise.Run]
+	// premiseScope is that of a request, which needs it before it has a workID.
+	premiseScope string
+	// beforeRead may be nil. It returns what else identifies a read, or refuses it.
+	beforeRead func(context.Context) (string, error)
+	consumer   consumerMark // "" unless it is a log entry
+	// replays says that another run may be under way, so all stored outcomes are replayed: see work_rowless.go.
+	replays bool
+
 	mu      sync.Mutex // taken before those of trail and log
 	numbers callNumbers
-	outcomes
+	// vacated has the calls whose positions an equal message may take, until the run has an effect.
+	vacated []*nestedCall
 }
 
 // workID is what all runs of some work have in common.
@@ -102,15 +114,20 @@ func (r *workRun) Stamp(ctx context.Context, to turn.Address, query any, deadlin
 	}
 	p := found.(*Placer)
 	readOnly, _ := markersOf(query)
-	if readOnly && r.id == "" || !p.mayBePlaced(to) {
+	if !p.mayBePlaced(to) {
 		return nil, nil
 	}
 	who, err := p.identify(ctx, to, deadline)
 	if err != nil || who.Name == "" {
 		return nil, err
 	}
-	if readOnly {
+	switch {
+	case readOnly && r.id != "":
 		return r.readTicket(ctx, who, query, deadline)
+	case readOnly && who.Receipts:
+		return readJournal{ctx, who.Name, placehook.ComparedValue(ctx, query)}, nil
+	case readOnly:
+		return nil, nil
 	}
 	t, err := r.ticket(ctx, who, defaultRetention, query, deadline)
 	recordTicket(ctx, t)
@@ -135,8 +152,11 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 	n.ttl = max(r.lifetime(retention), time.Until(deadline)+clockSkew)
 	n.distinct = addsJob && r.request == ""
 	if !to.Receipts { // it runs in each attempt, but its own calls take effect once
-		r.builtOn(to.Name)
-		return &ticket{stamp: n.causeOnlyStamp(idempotent)}, nil
+		return &ticket{stamp: n.causeOnlyStamp(idempotent)}, noteOwnEffect(ctx, to.Name)
+	}
+	if err := r.chooseRepeat(ctx, n); err != nil {
+		n.end(callEnd{err: banyan.ErrNotDelivered})
+		return nil, err
 	}
 	t, err := n.ticket(ctx, to.Name, nil)
 	if err != nil {
@@ -147,6 +167,37 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 	}
 	t.idempotent, t.resends = idempotent, true
 	return t, nil
+}
+
+// chooseRepeat tells the receiver of a call what to do if an earlier run has made it without an effect.
+func (r *workRun) chooseRepeat(ctx context.Context, n *nestedCall) error {
+	premises := r.beginPremises(ctx)
+	if premises == nil || r.replays && !n.vacated {
+		return nil
+	}
+	repeat, err := premises.Repeat(ctx, n.to, n.sendID())
+	n.reopen, n.probe = repeat == premise.Reopen, repeat == premise.Probe
+	return err
+}
+
+// beginPremises returns nil on a node without a placer, whose work has no receipts either.
+func (r *workRun) beginPremises(ctx context.Context) *premise.Run {
+	if premises := r.premises.Load(); premises != nil {
+		return premises
+	}
+	found, ok := placers.Load(banyan.NodeOf(ctx))
+	if !ok {
+		return nil
+	}
+	rows := premiseRows{p: found.(*Placer), scope: r.premiseScope, consumer: r.consumer}
+	rows.ttl = rows.p.longestRetention
+	first := false
+	if r.option == nil {
+		rows.scope, first = r.sends, r.trail.IsFirst()
+		rows.ttl = r.lifetime(rows.ttl)
+	}
+	r.premises.CompareAndSwap(nil, premise.Begin(rows, first, unknownOutcome))
+	return r.premises.Load()
 }
 
 // seriesName returns what the calls of one series have in common, besides their receiver.
@@ -171,8 +222,8 @@ func (r *workRun) readTicket(ctx context.Context, to callee, query any, deadline
 	}
 	_, idempotent := markersOf(query)
 	t := &ticket{stamp: n.causeOnlyStamp(idempotent), resends: to.Receipts && to.Transactional}
-	if r.log != nil && to.Receipts {
-		t.journal = r.journalOfRead(to.Name, placehook.ComparedValue(ctx, query))
+	if to.Receipts {
+		t.journal = readJournal{ctx, to.Name, placehook.ComparedValue(ctx, query)}
 	}
 	return t, nil
 }
@@ -190,7 +241,7 @@ func (r *workRun) derive(to, message string, content reflect.Value, writes bool,
 	}
 	n := newNestedCall(to, content, writes)
 	if content.IsValid() {
-		n.fingerprint = runFingerprint(content)
+		n.fingerprint = fingerprintOf(content)
 	}
 	n.run, n.ttl = r, max(r.lifetime(defaultRetention), time.Until(deadline)+clockSkew)
 	n.fingerprint = n.within(r.request)
@@ -210,37 +261,50 @@ func (r *workRun) derive(to, message string, content reflect.Value, writes bool,
 	} else {
 		n.work = digestOf(r.id)
 	}
-	repeat := r.trail.Repeat(n.contentID(), n.vacated)
-	n.reopen, n.probe = repeat == calltrail.Reopen, repeat == calltrail.Probe
-	if writes {
-		r.mayChange(to)
-	}
 	return n, nil
 }
-
-// contentID identifies a call regardless of the order of its series.
-func (n *nestedCall) contentID() string { return n.prefix + n.contentPosition() }
 
 // callEnded is the run's part of nestedCall.end.
 func (r *workRun) callEnded(n *nestedCall, end callEnd) {
 	r.trail.OfRound(digestOf(n.to, n.receiptID()))
 	r.mu.Lock()
-	defer r.mu.Unlock()
 	answered := r.numbers.end(n, end)
-	switch {
-	case answered && end.err != nil:
-		r.noteUnchanged(n, end.err)
-		if end.mayHaveChanged() {
-			r.trail.Use()
+	if answered && end.err == nil && end.unchanged {
+		n.vacate(vacancy{unchanged: true})
+		if !n.vacated {
+			r.vacated = append(r.vacated, n)
 		}
-	case answered && end.unchanged:
-		r.noteUnchanged(n, nil)
-	case end.mayHaveChanged():
-		r.build(n.to)
-		if answered {
-			r.noteSent(n.prefix, n.fingerprint)
-		}
+		n.message = reflect.Value{} // it may be large
 	}
+	r.mu.Unlock()
+	if end.mayHaveChanged() {
+		r.builtOn(n.to, n.sendID())
+	}
+	premises := r.premises.Load()
+	switch {
+	case !answered:
+	case end.err == nil && !end.unchanged:
+		r.noteSent(n.prefix, n.fingerprint)
+	case premises != nil:
+		premises.Unchanged(n.to, n.sendID())
+	}
+}
+
+// builtOn is called when a send may have had an effect. A message that equals an earlier one is then another call.
+func (r *workRun) builtOn(to, send string) {
+	if r.batch || r.ready() != nil {
+		return
+	}
+	r.trail.Use()
+	if premises := r.premises.Load(); premises != nil {
+		premises.Changed(to, send)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, n := range r.vacated {
+		n.occupy()
+	}
+	r.vacated = nil
 }
 
 // noteSent adds a message that has taken effect to the log of the work.
@@ -255,8 +319,8 @@ func (r *workRun) noteSent(series string, f fingerprint) {
 	r.log.Sent(series, string(paths), f.digest)
 }
 
-// end is called with the result of the work's function, before its trail is closed.
-func (r *workRun) end(ctx context.Context, err error) {
+// end is called with the result of the work's function, before its trail is closed. It returns the error to report.
+func (r *workRun) end(ctx context.Context, err error) error {
 	_, continues := continuationOf(err)
 	if err == nil || continues {
 		r.checkRestart(ctx)
@@ -264,9 +328,17 @@ func (r *workRun) end(ctx context.Context, err error) {
 	}
 	if continues {
 		r.trail.EndRound()
-	} else if err != nil {
-		r.failed(err)
 	}
+	if err == nil {
+		return nil
+	}
+	premises := r.premises.Load()
+	releasePremises(ctx, premises)
+	if continues || premises == nil || premises.Replayed() == "" || !setbackOf(err).NotNow {
+		return err
+	}
+	return fmt.Errorf("%w (this work has read %s and then changed it, so each retry gets that first reply: to wait for "+
+		"another, read after the change)", err, premises.Replayed())
 }
 
 var errResumed = errors.New("its retry did not start from the top, so new messages may have been taken for repeats: " +

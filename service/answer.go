@@ -4,6 +4,7 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"math"
 	"net/http"
@@ -45,6 +46,9 @@ type Problem struct {
 //	total, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
 //	service.Answer(w, total, err)
 func Answer(w http.ResponseWriter, value any, err error) {
+	if x := exchangeOf(w); x != nil && x.keyed != nil {
+		err = cmp.Or(x.keyed.compareRest(), err)
+	}
 	if err != nil {
 		writeProblem(w, responseTo(w, err), err)
 		return

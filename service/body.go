@@ -59,6 +59,7 @@ type jsonProgress struct {
 	first             byte // that is not white space
 	depth             int
 	inString, escaped bool
+	hasValue          bool // it has been complete
 }
 
 func (j *jsonProgress) scan(data []byte) {
@@ -80,6 +81,7 @@ func (j *jsonProgress) scan(data []byte) {
 		case c == '}' || c == ']':
 			j.depth--
 		}
+		j.hasValue = j.hasValue || j.complete()
 	}
 }
 

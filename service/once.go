@@ -27,8 +27,8 @@ import (
 //
 // The key is scoped to the entity or singleton that is called, and covers one message to it. Another request with the
 // same key fails with [place.ErrKeyReused]. A request is its method, URL, body and headers, except those of proxies and
-// tracing. Once reads up to 64 KiB of the unread body, which the handler can still read afterwards. If more is left, or
-// r has come neither through the service's server nor through [Handle], the message stands for the body.
+// tracing. Once reads up to 64 KiB of the unread body, which the handler can still read afterwards. If r has come
+// neither through the service's server nor through [Handle], the message stands for the body.
 func Once(r *http.Request) banyan.CallOption { return once(r, "", false) }
 
 // OnceFor is like [Once], but scopes the key to a client, as [ForUser] does. A key of OnceFor never matches a key of
@@ -68,7 +68,7 @@ func requestOf(r *http.Request) *keyedRequest {
 	}
 	// The handler may have read the body already.
 	k := describeHead(r)
-	k.content = func() string { return "" }
+	k.content = func() bodyContent { return bodyContent{} }
 	return k
 }
 

@@ -4,7 +4,6 @@ package service
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"hash"
@@ -18,18 +17,28 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // keyedRequest identifies a request that has an Idempotency-Key by its method, URL, headers and body. It takes the
 // place of the body, which it hashes as it is read, and implements turn.Request.
+//
+// The hash of a short body is a part of what identifies the request's messages. A long or streamed body may still be
+// unread when the route first sends, so its length is, and its hash is compared when it is known: before the first
+// send, before the handler gets the last bytes, or before Answer.
 type keyedRequest struct {
 	x        *exchange
 	key      string
 	declared int64 // Content-Length, or -1
 	// head and anonymousHead are the hashes of what precedes the body, with and without the headers.
 	head, anonymousHead [sha256.Size]byte
-	// content is the hash of the body, or only its length if that was not known when the request first sent something.
-	content func() string
+	// content is fixed when the request first sends something.
+	content func() bodyContent
+	isWork  atomic.Bool // it has a run, which can compare a long body
+
+	comparing   sync.Mutex
+	comparisons []func(hash string) error // of the runs that have sent something, until the body is whole
+	refusal     error                     // of one of them
 
 	reading  sync.Mutex
 	body     io.ReadCloser
@@ -45,7 +54,14 @@ type keyedRequest struct {
 	mu      sync.Mutex
 	sum     string              // "" until the whole body is hashed
 	bodySum string              // likewise
+	seenSum string              // of what has come through k; "" until the body has ended
 	sent    map[string][]string // the digests of the distinct messages to each destination, in order
+}
+
+// bodyContent stands for a body.
+type bodyContent struct {
+	text    string
+	isWhole bool // text is its hash
 }
 
 // maxReadAhead is how much of a body is buffered to identify a request whose handler has not read it to the end.
@@ -102,13 +118,23 @@ func newKeyedRequest(x *exchange, r *http.Request, key string) *keyedRequest {
 	if r.Body == nil || r.Body == http.NoBody {
 		k.err, k.sum = io.EOF, string(k.hash.Sum(nil))
 		k.bodySum = string(k.bodyHash.Sum(nil))
+		k.declared = 0
 	} else {
 		k.body, r.Body = r.Body, k
 	}
 	return k
 }
 
+// Read withholds the end of another request's body, so that its handler does not finish.
 func (k *keyedRequest) Read(p []byte) (int, error) {
+	n, err := k.next(p)
+	if refusal := k.compareBody(); refusal != nil {
+		return 0, refusal
+	}
+	return n, err
+}
+
+func (k *keyedRequest) next(p []byte) (int, error) {
 	k.reading.Lock()
 	defer k.reading.Unlock()
 	if k.ahead.Len() > 0 {
@@ -123,15 +149,21 @@ func (k *keyedRequest) read(p []byte) (n int, _ error) {
 		return 0, k.err
 	}
 	n, k.err = k.body.Read(p)
-	k.addToHashes(p[:n])
 	k.hashed += int64(n)
+	if k.err == nil && k.hashed == k.declared { // a handler that knows the length does not read again
+		_, k.err = k.body.Read(nil)
+	}
+	k.addToHashes(p[:n])
+	if k.err != io.EOF {
+		return n, k.err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.seenSum = string(k.bodyHash.Sum(nil))
 	// In another server, a middleware may have read a part of the body before.
-	whole := k.hashed == k.declared || k.declared < 0 && (k.hashed > 0 || !k.x.foreign)
-	if k.err == io.EOF && whole {
-		k.mu.Lock()
-		defer k.mu.Unlock()
+	if k.hashed == k.declared || k.declared < 0 && (k.hashed > 0 || !k.x.foreign) {
 		k.sum = string(k.hash.Sum(nil))
-		k.bodySum = string(k.bodyHash.Sum(nil))
+		k.bodySum = k.seenSum
 	}
 	return n, k.err
 }
@@ -174,7 +206,7 @@ func (k *keyedRequest) finish() {
 	}
 	defer k.reading.Unlock()
 	k.x.mu.Lock()
-	ends := !k.x.lifted && (k.declared >= 0 || k.x.body.json.complete())
+	ends := !k.x.lifted && (k.declared >= 0 || k.x.body.json.hasValue)
 	k.x.mu.Unlock()
 	if !ends || k.declared-k.hashed > maxReadAhead {
 		return
@@ -187,19 +219,76 @@ func (k *keyedRequest) finish() {
 	}
 }
 
-func (k *keyedRequest) describeBody() string {
+func (k *keyedRequest) describeBody() bodyContent {
 	k.finish()
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	return cmp.Or(k.bodySum, strconv.FormatInt(k.declared, 10))
+	sum := k.bodySum
+	k.mu.Unlock()
+	if sum != "" && (k.isShort() || !k.isWork.Load()) {
+		return bodyContent{text: sum, isWhole: true}
+	}
+	if len(k.boundary) > 0 { // the length depends on it
+		return bodyContent{}
+	}
+	return bodyContent{text: strconv.FormatInt(k.declared, 10)}
+}
+
+// isShort reports whether every repeat has the hash of a body that has ended at its first send. That must not depend on
+// how much a buffered reader happens to have read.
+func (k *keyedRequest) isShort() bool {
+	k.x.mu.Lock()
+	defer k.x.mu.Unlock()
+	awaited := k.declared == 0 || !k.x.lifted && (k.declared > 0 || k.x.body.json.hasValue)
+	return awaited && k.hashed <= maxReadAhead
+}
+
+// onBody implements placehook.RequestID.OnBody.
+func (k *keyedRequest) onBody(compare func(hash string) error) error {
+	k.comparing.Lock()
+	k.comparisons = append(k.comparisons, compare)
+	k.comparing.Unlock()
+	return k.compareBody()
+}
+
+// compareBody returns an error if the body has ended, and is not known to be that of the request's first run.
+func (k *keyedRequest) compareBody() error {
+	k.mu.Lock()
+	sum := k.seenSum
+	k.mu.Unlock()
+	if sum == "" {
+		return nil
+	}
+	k.comparing.Lock()
+	defer k.comparing.Unlock()
+	for _, compare := range k.comparisons {
+		if k.refusal == nil {
+			k.refusal = compare(sum)
+		}
+	}
+	k.comparisons = nil
+	return k.refusal
+}
+
+// compareRest is compareBody for a handler that has done with the body. It discards the rest, unless that is a stream.
+func (k *keyedRequest) compareRest() error {
+	k.comparing.Lock()
+	pending := len(k.comparisons) > 0
+	k.comparing.Unlock()
+	k.x.mu.Lock()
+	bounded := !k.x.lifted && k.declared >= 0 && k.declared <= k.x.maxBody
+	k.x.mu.Unlock()
+	if pending && bounded {
+		_, _ = io.Copy(io.Discard, k) // a body that is cut short cannot be compared, and its client has gone
+	}
+	return k.compareBody()
 }
 
 // Identity implements turn.Request. The headers of a named user do not count, since any of them may hold its token.
 func (k *keyedRequest) Identity(ofUser bool) string {
 	if ofUser {
-		return string(k.anonymousHead[:]) + k.content()
+		return string(k.anonymousHead[:]) + k.content().text
 	}
-	return string(k.head[:]) + k.content()
+	return string(k.head[:]) + k.content().text
 }
 
 // Fingerprint implements turn.Request. A second message to one destination has another fingerprint than the first, so

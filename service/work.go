@@ -58,16 +58,21 @@ func (x *exchange) isWork(r *http.Request) bool {
 
 func (x *exchange) beginRun(ctx context.Context, user string, named bool) context.Context {
 	k := x.keyed
-	ctx, end := placeHooks.RequestContext(ctx, func() (placehook.RequestID, error) {
+	k.isWork.Store(true)
+	ctx, end := placeHooks.RequestContext(ctx, k.key, func() placehook.RequestID {
+		user, named := user, named
 		if client := x.client.Load(); client != nil && !named {
 			user, named = *client, true
 		}
-		id := placehook.RequestID{Key: k.key, Digest: k.Identity(named), Option: scopedKey(k.key, user, named)}
+		id := placehook.RequestID{Digest: k.Identity(named), Option: scopedKey(k.key, user, named)}
 		id.Option.Request = k
+		if !k.content().isWhole {
+			id.OnBody = k.onBody
+		}
 		if named {
 			id.User = "user " + user // also a user without a name differs from none
 		}
-		return id, nil
+		return id
 	})
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -429,7 +429,7 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 			x.logPanic(panicked.Value, panicked.Stack)
 		}
 	}
-	end(s.err)
+	s.err = end(s.err)
 	s.timedOut = ctx.Err() != nil
 	s.canceled = canceled
 	return value, s

@@ -45,31 +45,21 @@ type Attempt struct {
 	lifetime time.Duration
 	save     Save
 	first    bool
-	// These are from the attempt before, and are not passed on.
-	asked  map[uint64]Repeat
-	waited bool
 
-	mu         sync.Mutex // a leaf
-	trail      trail
-	opened     int64 // until when the calls of this attempt are remembered at least; 0 before the first
-	saved      bool  // the open trail is stored
-	closed     bool  // a later attempt may own the stored trail
-	pending    int   // calls under way
-	edited     bool  // trail differs from the stored one in more than its calls
-	remembered int   // counts the calls of Remember
+	mu      sync.Mutex // a leaf
+	trail   trail
+	opened  int64 // until when the calls of this attempt are remembered at least; 0 before the first
+	saved   bool  // the open trail is stored
+	closed  bool  // a later attempt may own the stored trail
+	pending int   // calls under way
+	edited  bool  // trail differs from the stored one in more than its calls
 	// ofRound has the listed calls whose ids the next round does not use.
 	ofRound []uint64
 }
 
 // Resume begins an attempt. stored is empty for the first. lifetime is that of most of its receipts.
 func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
-	a := &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
-	a.first = len(stored) == 0
-	a.asked, a.waited = a.trail.asked, a.trail.state&waited != 0
-	a.trail.asked = nil
-	a.trail.state &^= waited
-	a.edited = a.waited || len(a.asked) > 0
-	return a
+	return &Attempt{lifetime: lifetime, save: save, trail: decode(stored), first: len(stored) == 0}
 }
 
 // Expired returns an attempt that refuses every call.
@@ -88,7 +78,7 @@ func (a *Attempt) Open(now time.Time) []byte {
 	a.opened = cmp.Or(a.opened, rememberedUntil(now, a.lifetime))
 	open := a.trail
 	open.open(a.opened)
-	open.state = unsure | used
+	open.used = true
 	return open.encode()
 }
 
@@ -121,7 +111,7 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 		a.opened = until
 		a.saved = false
 	}
-	saved, remembered := a.saved || a.closed, a.remembered
+	saved := a.saved || a.closed
 	a.mu.Unlock()
 
 	end = func(d Delivery) {
@@ -144,7 +134,7 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.saved = a.saved || a.remembered == remembered
+	a.saved = true
 	return end, nil
 }
 
@@ -159,7 +149,7 @@ func (a *Attempt) Close() []byte {
 	}
 	if a.pending > 0 {
 		a.trail.open(a.opened)
-		a.trail.state = unsure | used
+		a.trail.used = true
 	}
 	return a.trail.encode()
 }

@@ -9,5 +9,5 @@
 // Before the first call of an attempt, the trail is stored as open: any call may have been made. An attempt that fails
 // replaces that with the calls that it did make. One that is cut off leaves it open.
 //
-// The trail also says which calls without an effect are made again: see outcomes.go.
+// The trail also counts the rounds of a job: see rounds.go.
 package calltrail

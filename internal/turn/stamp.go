@@ -54,8 +54,9 @@ type Ticket interface {
 type Journal interface {
 	// Replay reports whether an earlier run has made the call, and returns its outcome. The call is then not sent.
 	Replay(reply ReplyPointer) (done bool, err error)
-	// Record stores the outcome, unless it has been replayed. It is not called if the caller has given up.
-	Record(reply ReplyPointer, err error)
+	// Record stores the outcome, unless it has been replayed. It may replace the reply, and returns the error for the
+	// caller. It is not called if the caller has given up.
+	Record(reply ReplyPointer, err error) error
 }
 
 // ReplyPointer points to the value of a reply.
@@ -77,4 +78,6 @@ type Stamped interface {
 	Set(fill func(value any) error)
 	// Unchanged makes the reply report that the call has changed nothing. It must precede Send.
 	Unchanged()
+	// Reclaim takes the call back from a handler that has deferred its reply. It reports false if that has been given.
+	Reclaim() bool
 }

@@ -41,7 +41,8 @@ type Gate[P any] interface {
 	// Current identifies the open turn.
 	Current() uint64
 	// Defer is Current for a handler that defers its reply. deadline is that of the call, or zero.
-	Defer(deadline time.Time) uint64
+	// reclaimable says that the gate may answer in place of the handler: see Stamped.Reclaim.
+	Defer(deadline time.Time) (turn uint64, reclaimable bool)
 	// Keep is called when a banyan.Behaviour has postponed the message that is being handled.
 	Keep()
 	// Cause returns the cause of the open turn, or nil. It may run on any goroutine.

@@ -274,8 +274,11 @@ func TestWorkPollsWithAnUnmarkedRead(t *testing.T) {
 				if via != "" {
 					to, count.Via = via, w.key
 				}
+				if err := addItem(ctx, w.key, "asked"); err != nil {
+					return err
+				}
 				n, err := banyan.Call(ctx, baskets.Of(to), count)
-				err = errors.Join(err, addItem(ctx, w.key, "asked"))
+				err = errors.Join(err, addItem(ctx, w.key+"/status", "waiting"))
 				if err != nil {
 					return err
 				}
@@ -335,10 +338,14 @@ func TestRefusalIsKeptIfWorkHasBuiltOnIt(t *testing.T) {
 
 func TestRefusalThatFailsWorkIsAskedAgain(t *testing.T) {
 	inEachWork(t, func(ctx context.Context, w someWork) error {
-		_, first := onBasket(ctx, w.key, "take", "")
 		between := addItem(ctx, w.key+"/between", "a")
+		_, first := onBasket(ctx, w.key, "take", "")
+		if first != nil {
+			_, _ = onBasket(ctx, w.key, "count", "") // it has no effect either
+			return errors.New("declined")
+		}
 		_, second := onBasket(ctx, w.key+"/2", "take", "")
-		return errors.Join(first, between, second)
+		return errors.Join(between, second)
 	}, func(t *testing.T, c *servicetest.Cluster, key string) {
 		must(t, errors.Join(addItem(c.On(0), key, "a"), addItem(c.On(0), key+"/2", "a")))
 		c.Pass(2 * time.Minute)

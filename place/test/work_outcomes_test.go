@@ -114,9 +114,11 @@ func TestCursorJobAtEveryCrash(t *testing.T) {
 	t.Run("unmarked", func(t *testing.T) {
 		testCursorJob(t, func(ctx context.Context) (int, error) { return onBasket(ctx, "cursor", "count", "") })
 	})
-	t.Run("read-only", func(t *testing.T) {
-		testCursorJob(t, func(ctx context.Context) (int, error) { return banyan.Call(ctx, baskets.Of("cursor"), countItems{}) })
-	})
+	for _, way := range []string{"read-only", "peek"} {
+		t.Run(way, func(t *testing.T) {
+			testCursorJob(t, func(ctx context.Context) (int, error) { return countBy(ctx, way, "cursor") })
+		})
+	}
 }
 
 func testCursorJob(t *testing.T, cursor func(context.Context) (int, error)) {
@@ -208,12 +210,15 @@ func TestPollIsFreshAfterAWrite(t *testing.T) {
 			var attempts atomic.Int32
 			job := place.Jobs("poll", func(ctx context.Context, _ string) error {
 				attempts.Add(1)
+				if _, err := banyan.Call(ctx, to, gateOp{Do: "ask"}); err != nil {
+					return err
+				}
 				s, err := banyan.Call(ctx, to, gateOp{Do: read})
 				if s != "" || errors.Is(err, errNoItem) {
 					saw.Store(true)
 					return nil
 				}
-				if _, err := banyan.Call(ctx, to, gateOp{Do: "ask"}); err != nil {
+				if _, err := banyan.Call(ctx, to, gateOp{Do: "n"}); err != nil {
 					return err
 				}
 				return place.NotNow(errors.New("pending"), 5*time.Second)
@@ -300,8 +305,9 @@ func TestMessagesForOtherDatesKeepTheirReplies(t *testing.T) {
 
 func TestReadOnlyPollIsFreshAfterAWrite(t *testing.T) {
 	inEachWork(t, func(ctx context.Context, w someWork) error {
+		asked := addItem(ctx, w.key, "asked")
 		n, err := banyan.Call(ctx, baskets.Of(w.key), countItems{})
-		err = errors.Join(err, addItem(ctx, w.key, "asked"))
+		err = errors.Join(asked, err, addItem(ctx, w.key+"/status", "waiting"))
 		if err == nil && n < 2 {
 			return place.NotNow(errors.New("not ready"), time.Second)
 		}
@@ -393,10 +399,19 @@ func TestDeclinedAsAResult(t *testing.T) {
 
 func TestProbeDefers(t *testing.T) {
 	inEachWork(t, func(ctx context.Context, w someWork) error {
+		outside := banyan.NodeOf(ctx).Context(context.Background())
+		before, err := baskets.Of(w.key).Resolve(outside)
+		must(t, err)
 		ok, err := banyan.Call(ctx, baskets.Of(w.key), chargeItem{Defer: true})
 		if ok || err != nil {
 			t.Errorf("attempt %d: got %v, %v, want the first reply", w.attempt, ok, err)
 		}
-		return w.failsTwice(err, addItem(ctx, w.key, "a"))
-	}, func(t *testing.T, c *servicetest.Cluster, key string) { expectItems(t, c, key, "a") })
+		if _, err := banyan.Call(outside, before, countItems{}); err != nil {
+			t.Errorf("attempt %d: the process has restarted: %v", w.attempt, err)
+		}
+		if w.attempt == 1 { // somebody else pays in
+			must(t, addItem(outside, w.key, "money"))
+		}
+		return w.failsTwice(err, addItem(ctx, w.key+"/fallback", "a"))
+	}, func(t *testing.T, c *servicetest.Cluster, key string) { expectItems(t, c, key, "money") })
 }

@@ -93,6 +93,9 @@ func (d *DB) PutSent(tx *db.Tx, s Sent) error {
 	return tablesOf(d).shards.Put(tx, rowKey{Space: spaceSentTTL, Slot: s.Bucket, At: s.Expires, Name: s.ID}, nil)
 }
 
+// DeleteSent deletes the row with the id of s.
+func (d *DB) DeleteSent(tx *db.Tx, s Sent) error { return tablesOf(d).shards.Delete(tx, s.key()) }
+
 // appendTexts appends the length and the bytes of each text.
 func appendTexts(b []byte, texts ...string) []byte {
 	for _, text := range texts {
