@@ -3,7 +3,6 @@
 package place
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -312,11 +311,16 @@ func (r *jobRunner) countSetback(c *courier, item *store.Item, result jobResult)
 		item.Added = nil
 		item.Trail = calltrail.NextRound(item.Trail)
 	}
-	wait, dead = c.failed(item, s, r.d)
-	if s.Waits() { // also if it has passed on the delay of a callee, so that it is listed as waiting
-		item.BlockedSince = cmp.Or(item.BlockedSince, item.Failed)
+	// The next round is new work, with all its attempts. The job of a run polls without having made progress.
+	if s.Polls() && !r.d.job.runsSteps {
+		item.SetHistory(retry.History{})
+		r.o.failing.Forget(item.ID)
 	}
-	return wait, dead
+	if s.Waits() && !s.Blocked { // it has passed on the delay of a callee, and is listed as waiting too
+		s.Blocked = true
+		s.NotNow = true
+	}
+	return c.failed(item, s, r.d)
 }
 
 // countCrash is courier.failed for a job whose node has died.

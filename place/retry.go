@@ -22,7 +22,8 @@ import (
 func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
 
 // RetryFor applies to the same jobs, posts and reminders as [MaxAttempts]. It limits retries to the given period
-// after the first failure. If both options are set, retries stop at whichever limit is reached first.
+// after the first failure. Time spent waiting, as after [NotNow], does not count. If both options are set, retries
+// stop at whichever limit is reached first.
 //
 // The backoff grows to one hundredth of the period, but its maximum is at least a minute and at most an hour.
 func RetryFor(period time.Duration) Option {
@@ -44,8 +45,9 @@ func Permanent(err error) error {
 //
 //	return place.Continue(ctx, time.Minute)
 //
-// The next run is new work: its calls, posts and jobs take effect even if they equal those of this run. To run the
-// same work again later, return [NotNow]. [JobID] stays the same in both cases.
+// The next run is new work: its calls, posts and jobs take effect even if they equal those of this run, and
+// [MaxAttempts], [RetryFor] and [Attempt] start over. To run the same work again later, return [NotNow]. [JobID] stays
+// the same in both cases.
 //
 // A result that is joined with another error is a failure, and the same work runs again. Outside a job, Continue
 // returns a [Permanent] error.
@@ -89,8 +91,8 @@ func (internals) RetryAfter(err error, d time.Duration) error { return retryAfte
 
 // NotNow wraps err to request another attempt later, for example because a provider responded with HTTP
 // 429. The job, workflow step, post or reminder is retried after d, with a minimum of 100 ms. It keeps its IDs,
-// and the attempt does not count toward [MaxAttempts]. Use [Deadline] to limit how long a job is retried this way.
-// NotNow returns nil if err is nil.
+// the attempt does not count toward [MaxAttempts], and the wait does not count toward [RetryFor]. Use [Deadline] to
+// limit how long a job is retried this way. NotNow returns nil if err is nil.
 //
 // Like any error, it does not prove that the attempt has had no effect.
 //

@@ -43,9 +43,9 @@ func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max
 // than three days.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
-// RetryFor applies to [Step], [Call] and undos. It limits retries to the period d after the first failure. If
-// [MaxAttempts] is also set, retries stop at whichever limit is reached first. Neither option limits a step that
-// waits without failing: use [Deadline] for that.
+// RetryFor applies to [Step], [Call] and undos. It limits retries to the period d after the first failure, not
+// counting time spent waiting. If [MaxAttempts] is also set, retries stop at whichever limit is reached first. Neither
+// option limits a step that waits without failing: use [Deadline] for that.
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
 
 // Deadline applies to [Step], [Call] and undos. It limits the total time of the step, including all waits and

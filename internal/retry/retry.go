@@ -33,7 +33,7 @@ var crashWindows = [...]time.Duration{30 * time.Second, 2 * time.Minute, 8 * tim
 // Policy limits the failures of some work. Zero is no limit.
 type Policy struct {
 	Attempts int
-	Period   time.Duration // from the first failure
+	Period   time.Duration // from the first failure, not counting waits
 }
 
 // OrDefault returns p, with DefaultAttempts if it limits neither the attempts nor the period.
@@ -47,9 +47,16 @@ func (p Policy) OrDefault() Policy {
 // History is what work stores about its attempts. Times are Unix microseconds, or 0 for none.
 type History struct {
 	Failures     int
-	FirstFailed  int64
+	FirstFailed  int64 // moved forward by each wait since then, so that only backoff uses up the Period
 	BlockedSince int64 // all attempts since then were blocked
 	Crashes      int   // since the last attempt that had a result
+}
+
+// exclude keeps a wait from counting toward the Period.
+func (h *History) exclude(wait time.Duration) {
+	if h.FirstFailed != 0 {
+		h.FirstFailed += max(wait, 0).Microseconds()
+	}
 }
 
 // Setback is how an attempt has ended. Workers send it to nodes of other releases, so its fields keep their names.
@@ -99,12 +106,15 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 	} else if !s.OtherBuild { // a node that lacks the work has not run it
 		h.Crashes = 0
 	}
-	if !s.Blocked {
+	if !s.Blocked && h.BlockedSince != 0 { // blocked work may be woken early, so its wait is measured afterwards
+		h.exclude(now.Sub(time.UnixMicro(h.BlockedSince)))
 		h.BlockedSince = 0
 	}
 	switch {
 	case s.Crashed && h.Crashes < MaxCrashes:
-		return Decision{History: h, Wait: crashPause(id, h.Crashes)}
+		pause := crashPause(id, h.Crashes)
+		h.exclude(pause)
+		return Decision{History: h, Wait: pause}
 	case s.NotNow:
 		h.BlockedSince = cmp.Or(h.BlockedSince, now.UnixMicro())
 		return Decision{History: h, Wait: s.After}
@@ -114,6 +124,7 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 		waited := now.Sub(time.UnixMicro(h.BlockedSince))
 		return Decision{History: h, Wait: max(s.After, min(waited/10, LastPause))}
 	case s.After > 0:
+		h.exclude(s.After)
 		return Decision{History: h, Wait: s.After}
 	}
 

@@ -29,6 +29,12 @@ func (a *analysis) checkRetries() {
 				break
 			}
 			a.checkWait(e, next)
+			if e.role == jobRole && e.continues() { // each round has all attempts
+				failures = 0
+				if a.isStored(e) && a.isSingle(t) && !e.canceled && next.period.from >= e.period.to && next.attempt != 1 {
+					a.report(wrongRetry, a.factsOf(t), "%v has begun a round, but %v is attempt %d", e, next, next.attempt)
+				}
+			}
 			if e.role != jobRole || !e.failed() || e.canceled || e.outcome == Hang {
 				continue
 			}
@@ -104,11 +110,20 @@ func (w *world) gaveUpEarly(t token, text string) bool {
 	attempts, length := w.retryPolicy(list[0].op)
 	failures := 0
 	firstFailure := never
+	var waited Duration // since firstFailure
 	matched := false
-	for _, e := range list {
+	for i, e := range list {
 		permanent := e.directive == Permanent || e.directive == "" && place.Classify(e.err).Permanent
 		if permanent || !w.onlyBuildsDiffer(list[0].period.from, e.period.to) {
 			return false
+		}
+		if i > 0 && firstFailure != never {
+			waited += waitBetween(list[i-1], e)
+		}
+		if e.role == jobRole && e.continues() && !e.contextEnded {
+			failures = 0
+			firstFailure = never
+			waited = 0
 		}
 		if !e.waits() {
 			failures++
@@ -121,11 +136,23 @@ func (w *world) gaveUpEarly(t token, text string) bool {
 			continue
 		}
 		matched = true
-		if attempts > 0 && failures >= attempts || length > 0 && e.period.to-firstFailure >= length-100*millisecond {
+		if attempts > 0 && failures >= attempts || length > 0 && e.period.to-firstFailure-waited >= length-100*millisecond {
 			return false
 		}
 	}
 	return matched
+}
+
+// waitBetween returns the time between two attempts that does not count toward RetryFor.
+func waitBetween(e, next *execution) Duration {
+	if !e.waits() || e.contextEnded { // the result of an interrupted attempt may not be stored
+		return 0
+	}
+	gap := max(next.period.from-e.period.to, 0)
+	if e.role == stepRole && e.delays() && !e.own { // only the delay of the callee
+		return min(gap, retryDelay)
+	}
+	return gap
 }
 
 // checkGivenUpSteps is called with mu held, after each poll.
