@@ -77,6 +77,10 @@ func verdictOf(err error) (v failure.Verdict) {
 	if answer, ok := err.(*postFailure); ok {
 		return answer.verdict
 	}
+	if final, ok := finalVerdict(err); ok {
+		final.Doubt, final.Maybe = doubtOf(err, false)
+		return final
+	}
 	if has[*banyan.ProcessError](err) { // its reason may be the fault of another message
 		v = causeOf(err, failure.Verdict{})
 	} else {
@@ -90,6 +94,24 @@ func verdictOf(err error) (v failure.Verdict) {
 	v.Doubt, v.Maybe = doubtOf(err, false)
 	v.Directive = directiveOf(err)
 	return v
+}
+
+// finalVerdict returns the verdict on the outcome of finished work, if err adds no other cause or mark to it.
+func finalVerdict(err error) (failure.Verdict, bool) {
+	for {
+		if class, _ := errclass.Get(err); class != "" {
+			v, _ := failure.Decode(class)
+			return v, v.Final
+		}
+		directed, _ := err.(*directedError)
+		_, rolledBack := err.(*turn.Temporary)
+		marked := rolledBack || directed != nil && directed.after > 0 || failure.MarkTemporary.Made(err)
+		causes := failure.Wrapped(err)
+		if marked || len(causes) != 1 || causes[0] == nil || failure.IsIO(err) {
+			return failure.Verdict{}, false
+		}
+		err = causes[0]
+	}
 }
 
 // directiveOf returns the outermost directive in the chain of an error.
@@ -231,9 +253,12 @@ func causeOf(err error, remote failure.Verdict) failure.Verdict {
 	// A mark in the reason of an exit may come from the handler of another message.
 	marked := !has[*banyan.ProcessError](err) && isMarkedTemporary(err)
 	v, found := remote, remote.Class != failure.Refusal
+	v.Final = false // err has more to it: see finalVerdict
 	switch {
 	case !found:
 		v, found = runtimeFailure(err, marked)
+	case remote.Final && marked:
+		v = outage(textUnavailable)
 	case errors.Is(err, banyan.ErrNotDelivered) && v.Class == failure.Internal && v.Doubt != failure.NoDoubt:
 		v = outage(textUnavailable) // as of a constructor
 	}

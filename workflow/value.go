@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/errclass"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/itemcodec"
@@ -63,6 +64,12 @@ func (f *failure) err() error {
 		stored = errors.New(f.Text)
 	}
 	return errorchain.Also(stored, f.Also)
+}
+
+// final is err for the failure of a whole run. Whatever has caused it, waiting again gets the same error.
+func (f *failure) final() error {
+	err := f.err()
+	return errclass.With(err, placeHooks.Classify(err).AsFinal().Encode())
 }
 
 func (f *failure) text() string {

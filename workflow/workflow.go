@@ -213,8 +213,8 @@ type startedRun[I any] struct{ Value I }
 // Wait blocks until the run with the given ID has finished or ctx is done. It returns the run's result or, once
 // its steps have been undone, its error. Wait keeps waiting if the run is parked or has not been started.
 //
-// The stored error still matches, with errors.Is, the errors declared with [banyan.RegisterError] or
-// service.Error.
+// The error of a run is final: [place.Classify] reports it as permanent and not temporary, whatever has caused it. It
+// keeps its doubt, and matches with errors.Is as an error from another node does: see [banyan.RemoteError].
 func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 	run := w.Of(id)
 	o, err := run.wait(ctx)
@@ -222,7 +222,7 @@ func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 		return out, run.wrap("wait for", err)
 	}
 	if o.Failure != nil {
-		return out, o.Failure.err()
+		return out, o.Failure.final()
 	}
 	out, err = itemcodec.Decode[O](o.Value)
 	return out, run.wrap("wait for", err)

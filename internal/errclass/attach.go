@@ -30,6 +30,16 @@ func Set(err error, class []byte) {
 	}
 }
 
+// With returns an error that wraps err, and whose class overrides that of err.
+func With(err error, class []byte) error { return &reclassified{err, Slot{string(class)}} }
+
+type reclassified struct {
+	error
+	Slot
+}
+
+func (e *reclassified) Unwrap() error { return e.error }
+
 // Get reports whether err itself stands for an error of another node, and returns its class. That is "" if the sender
 // gave none.
 func Get(err error) (class string, remote bool) {

@@ -48,6 +48,8 @@ type Verdict struct {
 	Report
 	// Temporary says that the same request may succeed later, so the error is not stored as its answer.
 	Temporary bool
+	// Final says that the error is the outcome of finished work. Its causes then do not make it temporary.
+	Final bool
 	// Doubt says whether the attempt may have taken effect.
 	Doubt Doubt
 	// Directive says when to retry stored work.
@@ -82,9 +84,9 @@ type Directive struct {
 	OtherBuild bool
 }
 
-func (v *Verdict) flags() [6]*bool {
+func (v *Verdict) flags() [7]*bool {
 	var reserved bool // stored verdicts may have this bit set
-	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild, &v.Exit}
+	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild, &v.Exit, &v.Final}
 }
 
 // Encode returns the form in which a verdict travels: a byte each for the class, the doubt and the flags, then the
@@ -137,6 +139,17 @@ func Decode(encoded string) (v Verdict, ok bool) {
 // InDoubt reports whether the attempt that has returned the error may have taken effect.
 func (v Verdict) InDoubt() bool { return v.Doubt != NoDoubt }
 
+// AsFinal returns the verdict on the same error as the outcome of finished work, which no retry can change.
+func (v Verdict) AsFinal() Verdict {
+	if v.Class == Unavailable {
+		v.Class, v.Text = Internal, TextInternal
+	}
+	v.Final = true
+	v.Temporary, v.Throttled = false, false
+	v.Directive = Directive{Permanent: true}
+	return v
+}
+
 // Join returns the verdict on two errors together. Of two directives, that of v applies.
 func (v Verdict) Join(other Verdict) Verdict {
 	exit := v.Exit || other.Exit
@@ -145,6 +158,7 @@ func (v Verdict) Join(other Verdict) Verdict {
 	}
 	v.Exit = exit
 	v.Temporary = v.Temporary || other.Temporary
+	v.Final = v.Final || other.Final
 	v.Doubt = max(v.Doubt, other.Doubt)
 	v.Directive = cmp.Or(v.Directive, other.Directive)
 	return v

@@ -59,7 +59,7 @@ var rooms = []room{
 	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure", "internal/retire"}, middle},
 	{"roster", []string{"", "cluster", "supervisor", "internal/codec", "internal/retire"}, "it is part of the first layer, and needs no database"},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace", "internal/pressure", leaves}, middle},
-	{"workflow", []string{"", "place", "internal/codec", "internal/failure", "internal/itemcodec", "internal/pace"}, "a run is an entity, and its function runs in a job"},
+	{"workflow", []string{"", "place", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
