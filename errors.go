@@ -164,8 +164,11 @@ func (e *TermError) Error() string {
 	return plaintext.Of(fmt.Sprintf("%v", e.Term))
 }
 
-// RemoteError is an error of another Go node whose type is not registered. Only its text has crossed the wire, and
-// for a reply what place.Classify says of it.
+// Is is like [RemoteError.Is], for an error whose code this node has not registered.
+func (e *TermError) Is(target error) bool { return typereg.MatchError(e.class, target) }
+
+// RemoteError is an error of another Go node, or a stored one, whose type is not registered. It has the text of the
+// original. A reply also keeps what place.Classify says of it, and the sentinels in its chain: see [RemoteError.Is].
 type RemoteError struct {
 	Text string
 
@@ -174,6 +177,10 @@ type RemoteError struct {
 
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }
+
+// Is reports whether the original error of a reply, a job or a workflow step has matched target. An unregistered result
+// of [errors.New] matches by its exact text. A text never matches a sentinel of Banyan or of the standard library.
+func (e *RemoteError) Is(target error) bool { return typereg.MatchError(e.class, target) }
 
 type shutdownError struct{ reason error }
 

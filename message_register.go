@@ -189,7 +189,11 @@ func spawnable(name Atom) *constructor {
 	return wire.spawns[name]
 }
 
-// RegisterError gives an error a code, so that errors.Is finds it on other nodes too. It panics if either is taken.
+// RegisterError gives an error a code, by which errors.Is finds it on other nodes and in storage. It panics if either
+// is taken.
+//
+// In a reply, a result of errors.New matches by its text without a code. Register it if its text may change, if another
+// error has the same text, or if Erlang needs to match it.
 func RegisterError(code string, err error) {
 	wire.mu.Lock()
 	defer wire.mu.Unlock()

@@ -44,7 +44,7 @@ func (e *encoder) hintClass(err error) {
 	if !e.takesHints {
 		return
 	}
-	if class := errclass.Of(err); class != nil {
+	if class := errclass.WithLeaves(errclass.Of(err), err); class != nil {
 		e.hints.AddErrorClass(len(e.enc.Bytes()), class)
 	}
 }

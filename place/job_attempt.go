@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -278,9 +279,11 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		return
 	case runFailed:
 		item.ErrorCode = result.ErrorCode
+		item.ErrorLeaves = result.ErrorLeaves
 		wait, dead = r.countSetback(c, &item, result)
 	case runUnknown:
 		item.ErrorCode = ""
+		item.ErrorLeaves = nil
 		wait, dead = r.countCrash(c, &item)
 	case runInterrupted: // it is due again immediately
 		if result.Yielded { // any other interruption proves nothing
@@ -294,7 +297,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		expired := internals{}.Expired(item.Error, item.ErrorCode, item.Doubt == store.InDoubt)
 		item.Error = shortErrorText(expired.Error())
 		item.Failed = c.p.clock.Now().UnixMicro()
-		r.giveUp(p, item, expired)
+		r.giveUp(p, item, errclass.Also(expired, errclass.Leaves(item.ErrorLeaves)))
 	default:
 		item.Due = store.Earlier(storedTime(c.p.clock.Now().Add(wait)), r.d.deadlineOf(&item))
 		c.Replace(p.Parcel, item, queue.AsRetry)

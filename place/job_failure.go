@@ -7,6 +7,7 @@ import (
 	"errors"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/itemcodec"
@@ -35,6 +36,7 @@ func reportedError(job store.Item, result jobResult) error {
 	err, undecodable := itemcodec.Decode[error](result.Error)
 	if undecodable != nil || err == nil {
 		err = failure.Also(errors.New(job.Error), job.ErrorCode)
+		err = errclass.Also(err, errclass.Leaves(job.ErrorLeaves))
 	}
 	if job.Doubt == store.InDoubt {
 		return doubtfulError{err}

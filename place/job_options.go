@@ -117,7 +117,7 @@ func LimitBy[T any](key func(T) string, n int) Option {
 //
 // OnFailure has no effect on a job that was not added by an entity or singleton. To report success, use [Reply].
 //
-// In err, [errors.Is] recognizes the errors declared with [banyan.RegisterError] or service.Error. No error proves
+// With [errors.Is], err matches as an error from another node does: see [banyan.RemoteError]. No error proves
 // that the job has had no effect, so Classify(err).Maybe is true unless it was never attempted. Report a definite
 // refusal with Reply.
 func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) Option {

@@ -44,7 +44,11 @@ func encodeOutcome(value any, err error) (outcome []byte) {
 			data, failed = t.AppendWithin(append(make([]byte, 0, 16), kind), v.Elem(), limit)
 		}
 		if failed == nil && err != nil {
-			data = append([]byte{kind}, codec.WithErrorClass(data[1:], verdict.Encode())...)
+			class := verdict.Encode()
+			if len(data)+len(class)+2*errclass.MaxLeafBytes <= maxOutcome { // the leaves must not cost the reply
+				class = errclass.WithLeaves(class, err)
+			}
+			data = append([]byte{kind}, codec.WithErrorClass(data[1:], class)...)
 		}
 		if failed != nil && !codec.TermExceeds(v, maxOutcome) {
 			data, failed = etf.Append([]byte{kind}, v.Interface())

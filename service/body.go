@@ -13,11 +13,13 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
@@ -98,7 +100,8 @@ func (x *exchange) parseFailure(err error) string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	body := &x.body
-	if body.failure != nil && errors.Is(err, body.failure) {
+	// An error of another node or of a run may match the sentinel too, but does not wrap it.
+	if body.failure != nil && errors.Is(err, body.failure) && slices.Contains(slices.Collect(failure.Causes(err)), body.failure) {
 		if body.failure == io.EOF {
 			return "the request body is empty"
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/errclass"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -274,10 +275,12 @@ func (x *execution) expire(e entry) entry {
 	// A restore forgets the attempts since its backup, and this step gets no other to find out about them.
 	e.Uncertain = e.inDoubt() || e.Started < x.scheduler.RestoredAt()
 	var code string
+	var leaves errclass.Leaves
 	if last := e.Outcome.Failure; last != nil {
 		code = placeHooks.DeclaredCode(last.err())
+		leaves = errclass.NeutralLeaves(last.err())
 	}
-	e.Outcome = failed(placeHooks.Expired(e.Outcome.Failure.text(), code, e.Uncertain))
+	e.Outcome = failed(errclass.Also(placeHooks.Expired(e.Outcome.Failure.text(), code, e.Uncertain), leaves))
 	e.giveUp()
 	x.journal.put(e)
 	return e

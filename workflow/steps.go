@@ -16,8 +16,8 @@ import (
 //
 // f runs at least once, so pass [StepID] to external systems as an idempotency key. If f returns an error or
 // panics, it is retried like a job: see [MaxAttempts], [Deadline], [place.Permanent] and [place.NotNow]. When the
-// step gives up, its last error is stored and returned. The stored error still matches, with errors.Is, the errors
-// declared with [banyan.RegisterError] or service.Error.
+// step gives up, its last error is stored and returned. With errors.Is, it matches as an error from another node
+// does: see [banyan.RemoteError].
 //
 // An error does not prove that f has had no effect, so the step's [Undo] runs before Step returns one. Return a
 // definite refusal, such as a declined card, as a result.

@@ -43,6 +43,7 @@ func failed(err error) outcome {
 		f.Encoded = data
 		f.Also = errorchain.AlsoCode(err)
 	} else {
+		f.Encoded, _ = itemcodec.Encode(errclass.Also(errors.New(f.Text), errclass.NeutralLeaves(err)))
 		f.Also = placeHooks.DeclaredCode(err)
 	}
 	return outcome{Failure: f}

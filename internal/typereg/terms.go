@@ -22,3 +22,7 @@ type TermCodec struct {
 
 // Terms is set by package etf. It is nil in a program that does not use terms.
 var Terms atomic.Pointer[TermCodec]
+
+// MatchError reports whether the class of an error from another node has target among its leaves. Package errclass
+// replaces it when the program starts.
+var MatchError = func(class string, target error) bool { return false }

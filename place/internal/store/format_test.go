@@ -155,6 +155,17 @@ func TestStoredHistories(t *testing.T) {
 	}
 }
 
+func TestStoredErrorLeaves(t *testing.T) {
+	job := Item{ID: "row", ErrorLeaves: []byte("t\x08no funds")}
+	row := job.Dead().write()
+	compareStored(t, fmt.Sprintf("%x\n", row.Value), "error-leaves.txt")
+	item, err := decodeItem(row)
+	must(t, err)
+	if !bytes.Equal(item.ErrorLeaves, job.ErrorLeaves) {
+		t.Errorf("got %+v", item)
+	}
+}
+
 func TestStoredMarksAndEntryIDs(t *testing.T) {
 	shard := entityShard("cart", 0, 2)
 	post := Item{ID: "P", From: "cart:ann", To: "banyan_workflow", Key: "order/1", Label: LabelOf("approval")}
