@@ -107,13 +107,27 @@ func split(class string) (leaves Leaves, hasCode bool) {
 }
 
 // WithLeaves appends the leaves of err to its class, which is the result of [Of] or an encoded verdict.
-func WithLeaves(class []byte, err error) []byte {
+func WithLeaves(class []byte, err error) []byte { return withLeaves(class, err, nil) }
+
+// WithLeavesOfWork is WithLeaves for the last error of a job or a step. There, context.DeadlineExceeded reports that
+// the work has reached its Deadline, so it is left out for an attempt that has timed out.
+func WithLeavesOfWork(class []byte, err error) []byte {
+	return withLeaves(class, err, context.DeadlineExceeded)
+}
+
+// withLeaves leaves out one of standard, or none if omitted is nil.
+func withLeaves(class []byte, err, omitted error) []byte {
 	code, exact, _ := banyan.ErrorCode(err)
 	if exact { // it decodes as itself
 		return class
 	}
 	coded, _ := banyan.ErrorByCode(code)
-	leaves := leavesOf(err, coded)
+	var leaves Leaves
+	for kind, name := range leavesOf(err, coded).all() {
+		if omitted == nil || kind != kindStandard || name != omitted.Error() {
+			leaves.add(kind, name)
+		}
+	}
 	if leaves == "" {
 		return class
 	}

@@ -14,7 +14,7 @@ import (
 func Encode[T any](v T) ([]byte, error) {
 	data, err := EncodeValue(reflect.ValueOf(&v).Elem())
 	if stored, isError := any(&v).(*error); isError && err == nil && *stored != nil {
-		data = codec.WithErrorClass(data, errclass.WithLeaves(errclass.Of(*stored), *stored))
+		data = codec.WithErrorClass(data, errclass.WithLeavesOfWork(errclass.Of(*stored), *stored))
 	}
 	return data, err
 }
