@@ -3,7 +3,6 @@
 package place
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -13,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -279,9 +279,11 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		return
 	case runFailed:
 		item.ErrorCode = result.ErrorCode
+		item.ErrorLeaves = result.ErrorLeaves
 		wait, dead = r.countSetback(c, &item, result)
 	case runUnknown:
 		item.ErrorCode = ""
+		item.ErrorLeaves = nil
 		wait, dead = r.countCrash(c, &item)
 	case runInterrupted: // it is due again immediately
 		if result.Yielded { // any other interruption proves nothing
@@ -295,7 +297,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		expired := internals{}.Expired(item.Error, item.ErrorCode, item.Doubt == store.InDoubt)
 		item.Error = shortErrorText(expired.Error())
 		item.Failed = c.p.clock.Now().UnixMicro()
-		r.giveUp(p, item, expired)
+		r.giveUp(p, item, errclass.Also(expired, errclass.Leaves(item.ErrorLeaves)))
 	default:
 		item.Due = store.Earlier(storedTime(c.p.clock.Now().Add(wait)), r.d.deadlineOf(&item))
 		c.Replace(p.Parcel, item, queue.AsRetry)
@@ -312,11 +314,16 @@ func (r *jobRunner) countSetback(c *courier, item *store.Item, result jobResult)
 		item.Added = nil
 		item.Trail = calltrail.NextRound(item.Trail)
 	}
-	wait, dead = c.failed(item, s, r.d)
-	if s.Waits() { // also if it has passed on the delay of a callee, so that it is listed as waiting
-		item.BlockedSince = cmp.Or(item.BlockedSince, item.Failed)
+	// The next round is new work, with all its attempts. The job of a run polls without having made progress.
+	if s.Polls() && !r.d.job.runsSteps {
+		item.SetHistory(retry.History{})
+		r.o.failing.Forget(item.ID)
 	}
-	return wait, dead
+	if s.Waits() && !s.Blocked { // it has passed on the delay of a callee, and is listed as waiting too
+		s.Blocked = true
+		s.NotNow = true
+	}
+	return c.failed(item, s, r.d)
 }
 
 // countCrash is courier.failed for a job whose node has died.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/errclass"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/itemcodec"
@@ -42,6 +43,7 @@ func failed(err error) outcome {
 		f.Encoded = data
 		f.Also = errorchain.AlsoCode(err)
 	} else {
+		f.Encoded, _ = itemcodec.Encode(errclass.Also(errors.New(f.Text), errclass.NeutralLeaves(err)))
 		f.Also = placeHooks.DeclaredCode(err)
 	}
 	return outcome{Failure: f}
@@ -63,6 +65,12 @@ func (f *failure) err() error {
 		stored = errors.New(f.Text)
 	}
 	return errorchain.Also(stored, f.Also)
+}
+
+// final is err for the failure of a whole run. Whatever has caused it, waiting again gets the same error.
+func (f *failure) final() error {
+	err := f.err()
+	return errclass.With(err, placeHooks.Classify(err).AsFinal().Encode())
 }
 
 func (f *failure) text() string {
