@@ -214,8 +214,11 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		}
 		a.judgeProbe()
 		err = a.complete()
-		if c := a.cause.Load(); c != nil && err != nil {
-			c.closeTrail()
+		if c := a.cause.Load(); c != nil {
+			if err != nil {
+				c.closeTrail()
+			}
+			releasePremises(a.tenure.p.life, c.premises.Load()) // a call that polls runs again although it has succeeded
 		}
 		_, refused := errors.AsType[refusedChange](err)
 		if refused && a.d.saving.gated() && (a.hasReplied() || a.machine.runsHeldPost() || a.cause.Load().isProbe()) {

@@ -100,8 +100,12 @@ func (n *nestedCall) end(end callEnd) {
 	if !n.writes {
 		return
 	}
-	if premises := n.premises(); premises != nil && end.isHarmless() {
+	switch premises := n.premises(); {
+	case premises == nil:
+	case end.isHarmless():
 		premises.Harmless(n.sendID())
+	case !end.mayHaveChanged():
+		premises.Undelivered(n.sendID())
 	}
 	if n.run != nil {
 		n.run.callEnded(n, end)

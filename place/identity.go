@@ -25,7 +25,7 @@ import (
 // work that is added again by a rerun, a retried dead letter or a restored cluster must get the same ones.
 //
 //	added by                               the id derives from
-//	a turn, if it is a post                its cause, the receiver, type and name, and its rank among those, by content
+//	a turn, if it is a post                its cause, the receiver, type and name, and its content's rank
 //	a turn, if it is a job                 its cause, the type, the name or argument, and its position among equals
 //	other work, or a turn's goroutine      that work, the name or content, and its position among equals
 //	the result of a job                    the id of the job

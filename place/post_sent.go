@@ -230,6 +230,8 @@ func (s *sentRows) end(err error) {
 	}
 	if !errors.Is(err, banyan.ErrNotDelivered) {
 		run.builtOn(s.to, premise.Untracked)
+	} else if premises := run.premises.Load(); premises != nil {
+		premises.Undelivered(premise.Untracked)
 	}
 	if err == nil && s.byPosition != nil && !s.unlogged {
 		run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})

@@ -24,6 +24,8 @@ type premiseRows struct {
 	p     *Placer
 	scope string // is the same in all runs of the work
 	ttl   time.Duration
+	// keepsExpiry says that a repeat does not extend the rows, so that a client cannot keep a reply for ever.
+	keepsExpiry bool
 	// consumer is "" unless the work is a log entry.
 	consumer consumerMark
 }
@@ -32,24 +34,27 @@ func (s premiseRows) row(id string) store.Sent {
 	return store.Sent{Bucket: store.BucketOf(s.scope), ID: deriveID(s.scope, "premise", id)}
 }
 
-func (s premiseRows) find(tx *db.Tx, id string) (premise.Row, error) {
-	found, _, err := s.p.store.FindSent(tx, s.row(id))
-	row := premise.Row{Follower: found.Digest}
-	if found.Detail != "" {
-		row.Reply = []byte(found.Detail)
+func premiseOf(stored store.Sent) premise.Row {
+	row := premise.Row{Follower: stored.Digest}
+	if stored.Detail != "" {
+		row.Reply = []byte(stored.Detail)
 	}
-	return row, err
+	return row
 }
 
 func (s premiseRows) Find(ctx context.Context, ids ...string) ([]premise.Row, error) {
 	rows := make([]premise.Row, len(ids))
 	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()
-	err := dbHooks.View(ctx, s.p.db, func(tx *db.Tx) (err error) {
-		for i := 0; i < len(ids) && err == nil; i++ {
-			rows[i], err = s.find(tx, ids[i])
+	err := dbHooks.View(ctx, s.p.db, func(tx *db.Tx) error {
+		for i, id := range ids {
+			stored, _, err := s.p.store.FindSent(tx, s.row(id))
+			if err != nil {
+				return err
+			}
+			rows[i] = premiseOf(stored)
 		}
-		return err
+		return nil
 	})
 	return rows, premiseError(err)
 }
@@ -65,15 +70,17 @@ func (s premiseRows) Edit(ctx context.Context, ids []string, edit func(int, prem
 	expires := storedTime(s.p.clock.Now().Add(s.ttl))
 	return premiseError(dbHooks.Update(ctx, s.p.db, func(tx *db.Tx) error {
 		for i, id := range ids {
-			stored, err := s.find(tx, id)
-			if err != nil {
-				return err
+			row := s.row(id)
+			stored, found, err := s.p.store.FindSent(tx, row)
+			if err == nil && found {
+				err = s.p.store.DeleteSent(tx, stored)
 			}
-			next, row := edit(i, stored), s.row(id)
+			next := edit(i, premiseOf(stored))
 			row.Digest, row.Detail, row.Expires = next.Follower, string(next.Reply), expires
-			if next.Follower == "" {
-				err = s.p.store.DeleteSent(tx, row)
-			} else {
+			if found && s.keepsExpiry {
+				row.Expires = stored.Expires
+			}
+			if err == nil && next.Follower != "" {
 				err = s.p.store.PutSent(tx, row)
 			}
 			if err != nil {
@@ -92,7 +99,7 @@ func premiseError(err error) error {
 	return Temporary(fmt.Errorf("%w: the reads of this work cannot be recorded for a retry: %v", banyan.ErrNotDelivered, err))
 }
 
-// releasePremises is called when a run has failed. run may be nil.
+// releasePremises is called when a run has ended, and another may follow. run may be nil.
 func releasePremises(ctx context.Context, run *premise.Run) {
 	if run != nil {
 		_ = run.Release(context.WithoutCancel(ctx)) // the next run then gets the same outcomes, and releases them
@@ -155,9 +162,6 @@ func observeRead(ctx context.Context, to string, query reflect.Value, reply turn
 	case earlier[0] == outcomeUnknown:
 		return Permanent(errReadLost)
 	}
-	if r := liveRun(ctx); r != nil && r.ready() != nil { // it compares the body of a request
-		return r.ready()
-	}
 	reflect.ValueOf(reply).Elem().SetZero()
 	return banyan.Nested(decodeOutcome(earlier, reply))
 }
@@ -182,6 +186,20 @@ func (readJournal) Replay(turn.ReplyPointer) (done bool, _ error) { return false
 
 func (j readJournal) Record(reply turn.ReplyPointer, err error) error {
 	return observeRead(j.ctx, j.to, j.query, reply, err)
+}
+
+// unchangedJournal treats the reply to a request's call as that of a read if the call has changed nothing. The request
+// has not looked for a premise before the call, since that would cost every write a lookup.
+type unchangedJournal struct {
+	readJournal
+	t *ticket
+}
+
+func (j unchangedJournal) Record(reply turn.ReplyPointer, err error) error {
+	if !j.t.unchanged {
+		return err
+	}
+	return j.readJournal.Record(reply, err)
 }
 
 // readPremises returns the premises of a turn, and begins them with its first read.

@@ -12,19 +12,29 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/effects"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
+// failedRequests has the workID.sends of those that have failed temporarily on a node. Two runs of a request may be under
+// way together, so only the next run after such a failure lets a call without an effect have one.
+type failedRequests struct{ recentMap[string, bool] }
+
+const maxFailedRequests = 1 << 13
+
 // RequestContext returns the context for one run of a request with an idempotency key. All that is sent with it takes
-// effect once for that key and user, and is refused with ErrKeyReused if another request has used them.
+// effect once for that key and user, and is refused with ErrKeyReused if another request has used them. safe
+// says that its method is one like GET.
 //
 // identify is called when the request first sends something, and for each read, which may come before the request knows
 // its user. Call end with the error of the response, or nil. After a temporary error, a repeat asks again where it was
 // refused.
-func (internals) RequestContext(ctx context.Context, key string, identify func() placehook.RequestID) (_ context.Context, end func(error)) {
-	r := &workRun{name: "request", option: &requestOption{}, premiseScope: digestOf("request", key)}
+func (internals) RequestContext(ctx context.Context, key string, safe bool,
+	identify func() placehook.RequestID) (_ context.Context, end func(error)) {
+	failed := nodelocal.Shared[failedRequests](banyan.NodeOf(ctx))
+	r := &workRun{name: "request", option: &requestOption{}, premiseScope: digestOf("request", key), safe: safe}
 	r.beforeRead = func(context.Context) (string, error) {
 		id := identify()
 		return digestOf(id.User, id.Digest), nil
@@ -36,6 +46,7 @@ func (internals) RequestContext(ctx context.Context, key string, identify func()
 		r.request = digestOf(id.Digest)
 		r.root = r.sends // so another request with the key reaches the same receivers, which refuse it
 		r.option.key = id.Option
+		r.probes = !failed.take(r.sends)
 		r.resumeRowless(ctx, nil)
 		identified.Store(true)
 		if id.OnBody == nil {
@@ -45,7 +56,8 @@ func (internals) RequestContext(ctx context.Context, key string, identify func()
 	})
 	return turn.WithCause(ctx, r), func(err error) {
 		if err != nil && identified.Load() && isTemporary(err) {
-			_ = r.failRowless(ctx, err) // the response has been written
+			failed.put(r.sends, true, maxFailedRequests)
+			releasePremises(ctx, r.premises.Load())
 		}
 	}
 }

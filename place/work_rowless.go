@@ -19,33 +19,16 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// A log entry and a request have no row that says whether an earlier run has ended, and two runs of a request may be
-// under way together. So they get all stored outcomes, unless a run has failed on this node: then they ask again where
-// package premise allows it. The hold of an entry stores its calls, so that a late retry is refused.
+// A log entry and a request store no trail before they send. The hold of an entry stores its calls, so that a late retry
+// is refused.
 
-// failedRuns has the workID.sends of such work.
-type failedRuns struct{ recentMap[string, bool] }
-
-const maxFailedRuns = 1 << 13
-
-func failedRunsOf(ctx context.Context) *failedRuns {
-	return nodelocal.Shared[failedRuns](banyan.NodeOf(ctx))
-}
-
-// resumeRowless sets the trail of a run whose ids are set. calls is a stored trail, or empty.
+// resumeRowless sets the trail of a run. calls is a stored trail, or empty.
 func (r *workRun) resumeRowless(ctx context.Context, calls []byte) {
-	r.replays = !failedRunsOf(ctx).take(r.sends)
 	if len(calls) == 0 {
 		calls = calltrail.Unknown()
 	}
 	lifetime := internals{}.ReceiptLifetime(ctx, retry.Policy{}, 2)
 	r.trail = calltrail.Resume(calls, lifetime, func(context.Context, []byte) error { return nil })
-}
-
-// failRowless ends a run that has failed and is expected again. It returns the error to report.
-func (r *workRun) failRowless(ctx context.Context, err error) error {
-	failedRunsOf(ctx).put(r.sends, true, maxFailedRuns)
-	return r.end(ctx, err)
 }
 
 // consumerMark is a row which says that the entries of a consumer have premises. A batch has none, so it must not read.
@@ -55,6 +38,8 @@ type consumerMark string
 type consumerMarks struct {
 	recentMap[consumerMark, time.Time]
 }
+
+const maxConsumerMarks = 1 << 10
 
 func (m consumerMark) row() store.Sent {
 	id := deriveID(consumerPrefix, string(m), "premises")
@@ -72,7 +57,7 @@ func (m consumerMark) set(ctx context.Context, p *Placer, ttl time.Duration) err
 	row.Expires = storedTime(now.Add(ttl + period))
 	err := dbHooks.Update(ctx, p.db, func(tx *db.Tx) error { return p.store.PutSent(tx, row) })
 	if err == nil {
-		marks.put(m, now, maxFailedRuns)
+		marks.put(m, now, maxConsumerMarks)
 	}
 	return err
 }
@@ -103,7 +88,7 @@ func runEntry(ctx context.Context, consumer, id, cursor string, run func(context
 	if err == nil {
 		return nil
 	}
-	err = r.failRowless(ctx, err)
+	err = r.end(ctx, err)
 	r.trail.Use() // so that Close returns the trail
 	held.Calls = string(r.trail.Close())
 	return err

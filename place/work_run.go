@@ -46,8 +46,10 @@ type workRun struct {
 	// beforeRead may be nil. It returns what else identifies a read, or refuses it.
 	beforeRead func(context.Context) (string, error)
 	consumer   consumerMark // "" unless it is a log entry
-	// replays says that another run may be under way, so all stored outcomes are replayed: see work_rowless.go.
-	replays bool
+	// probes says that another run may be under way, so a call without an effect must again have none.
+	probes bool
+	// safe says that it is a request with a method like GET, whose reads are always fresh.
+	safe bool
 
 	mu      sync.Mutex // taken before those of trail and log
 	numbers callNumbers
@@ -165,6 +167,9 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 	if t.late && idempotent { // a repeat does no harm, unless its handler calls
 		t.journal = nil
 	}
+	if r.option != nil && t.journal == nil && !addsJob {
+		t.journal = unchangedJournal{readJournal{ctx, to.Name, content}, t}
+	}
 	t.idempotent, t.resends = idempotent, true
 	return t, nil
 }
@@ -172,7 +177,12 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 // chooseRepeat tells the receiver of a call what to do if an earlier run has made it without an effect.
 func (r *workRun) chooseRepeat(ctx context.Context, n *nestedCall) error {
 	premises := r.beginPremises(ctx)
-	if premises == nil || r.replays && !n.vacated {
+	switch {
+	case premises == nil:
+		n.reopen = true
+		return nil
+	case r.probes && !n.vacated:
+		n.probe = true
 		return nil
 	}
 	repeat, err := premises.Repeat(ctx, n.to, n.sendID())
@@ -180,9 +190,9 @@ func (r *workRun) chooseRepeat(ctx context.Context, n *nestedCall) error {
 	return err
 }
 
-// beginPremises returns nil on a node without a placer, whose work has no receipts either.
+// beginPremises returns nil for a safe request, and on a node without a placer, whose work has no receipts either.
 func (r *workRun) beginPremises(ctx context.Context) *premise.Run {
-	if premises := r.premises.Load(); premises != nil {
+	if premises := r.premises.Load(); premises != nil || r.safe {
 		return premises
 	}
 	found, ok := placers.Load(banyan.NodeOf(ctx))
@@ -190,7 +200,7 @@ func (r *workRun) beginPremises(ctx context.Context) *premise.Run {
 		return nil
 	}
 	rows := premiseRows{p: found.(*Placer), scope: r.premiseScope, consumer: r.consumer}
-	rows.ttl = rows.p.longestRetention
+	rows.ttl, rows.keepsExpiry = rows.p.longestRetention, r.option != nil
 	first := false
 	if r.option == nil {
 		rows.scope, first = r.sends, r.trail.IsFirst()
@@ -296,8 +306,8 @@ func (r *workRun) builtOn(to, send string) {
 		return
 	}
 	r.trail.Use()
-	if premises := r.premises.Load(); premises != nil {
-		premises.Changed(to, send)
+	if premises := r.premises.Load(); premises != nil && !premises.Changed(to, send) {
+		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

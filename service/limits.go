@@ -80,6 +80,7 @@ type exchange struct {
 	url        *url.URL
 	foreign    bool // see httpLimits
 	idempotent bool // by its method
+	safe       bool // likewise
 
 	// client is that of the first OnceFor. It is the user of the request, unless that has sent something before.
 	client  atomic.Pointer[string]
@@ -94,6 +95,7 @@ func withLimits(h http.Handler, l httpLimits) http.Handler {
 		x.url = r.URL
 		x.foreign = l.foreign
 		x.idempotent = r.Method != http.MethodPost && r.Method != http.MethodPatch
+		x.safe = r.Method == http.MethodGet || r.Method == http.MethodHead
 		r = withArrival(r)
 		r = r.WithContext(effects.With(context.WithValue(r.Context(), exchangeKey{}, x), &x.effects))
 		if r.Body != nil && r.Body != http.NoBody {

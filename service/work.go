@@ -59,7 +59,7 @@ func (x *exchange) isWork(r *http.Request) bool {
 func (x *exchange) beginRun(ctx context.Context, user string, named bool) context.Context {
 	k := x.keyed
 	k.isWork.Store(true)
-	ctx, end := placeHooks.RequestContext(ctx, k.key, func() placehook.RequestID {
+	ctx, end := placeHooks.RequestContext(ctx, k.key, x.safe, func() placehook.RequestID {
 		user, named := user, named
 		if client := x.client.Load(); client != nil && !named {
 			user, named = *client, true

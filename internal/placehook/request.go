@@ -12,7 +12,7 @@ type RequestID struct {
 	Digest string
 	// Option is the key that the route would pass with service.Once or service.OnceFor.
 	Option turn.Key
-	// OnBody is nil if Digest covers the body. Otherwise it is called once, with a function that compares the hash of the
-	// whole body with that of an earlier run, and returns the error of that function if the hash is known already.
+	// OnBody is nil if Digest covers the body. Otherwise it is called once, with a function that compares the hash of
+	// the whole body with that of an earlier run. It returns the error of that function if the hash is known already.
 	OnBody func(compare func(hash string) error) error
 }

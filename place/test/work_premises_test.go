@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
@@ -145,7 +148,32 @@ func (m notedPost) Cast(b *basket, self *banyan.Self) error {
 	return nil
 }
 
+// requireItem is refused by an empty basket.
+type requireItem struct{ Marked bool }
+
+func (m requireItem) ReadOnly() bool { return m.Marked }
+
+func (requireItem) Call(b *basket, _ *banyan.Self) (bool, error) {
+	if len(b.Items) == 0 {
+		return false, errNoItem
+	}
+	return true, nil
+}
+
+// countTwice reads another basket, and then makes a call to it that changes nothing.
+type countTwice struct{ Of string }
+
+func (m countTwice) Call(_ *basket, self *banyan.Self) (int, error) {
+	n, err := countBy(self, "read-only", m.Of)
+	if err == nil {
+		_, err = countBy(self, "unmarked", m.Of)
+	}
+	return n, err
+}
+
 func init() {
+	banyan.RegisterCall[requireItem]("%test_require_item")
+	banyan.RegisterCall[countTwice]("%test_count_twice")
 	banyan.RegisterCast[signUpPost]("%test_sign_up")
 	banyan.RegisterCall[payVia]("%test_pay_via")
 	banyan.RegisterCall[postInOrder]("%test_post_in_order")
@@ -306,7 +334,7 @@ func TestWaitNamesItsReplayedRead(t *testing.T) {
 	}, baskets, job, servicetest.FewShards())
 }
 
-// The ids of a handler's own calls derive from the position of its call, so a retry in another order must not move that.
+// The ids of a handler's own calls derive from the position of its call, so a reordered retry must not move that.
 func TestFailedCallKeepsItsPosition(t *testing.T) {
 	inEachWork(t, func(ctx context.Context, w someWork) error {
 		payees := []string{w.key + "/a", w.key + "/b"}
@@ -345,4 +373,86 @@ func TestPostIDsDoNotDependOnTheOrderOfAMap(t *testing.T) {
 	if !slices.Equal(ids[0], ids[1]) || len(slices.Compact(slices.Sorted(slices.Values(ids[0])))) != 4 {
 		t.Errorf("got the ids %q, and then %q", ids[0], ids[1])
 	}
+}
+
+// withRoute passes f a function that sends one keyed request, and returns its status.
+func withRoute(t *testing.T, route func(*http.Request) (int, error), f func(*servicetest.Cluster, func(method string) int)) {
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		f(c, func(method string) int {
+			r := httptest.NewRequest(method, "/", nil)
+			r.Header.Set("Idempotency-Key", "k")
+			return c.Serve(0, r).Code
+		})
+	}, baskets, service.HTTP(func(*service.Service) http.Handler { return service.Handle(route) }), servicetest.FewShards())
+}
+
+func TestRepeatOfAPaidRequestSucceeds(t *testing.T) {
+	for _, marked := range []bool{false, true} {
+		withRoute(t, func(r *http.Request) (int, error) {
+			if _, err := banyan.Call(r.Context(), baskets.Of("payer"), requireItem{marked}); err != nil {
+				return 0, err
+			}
+			var options []banyan.CallOption
+			if marked { // the route names its user only after its read
+				options = append(options, service.OnceFor(r, "ann"))
+			}
+			if _, err := banyan.Call(r.Context(), baskets.Of("payer"), basketOp{Do: "take"}, options...); err != nil {
+				return 0, err
+			}
+			return onBasket(r.Context(), "payee", "add", "money")
+		}, func(c *servicetest.Cluster, send func(string) int) {
+			must(t, addItem(c.On(0), "payer", "money"))
+			for i := range 3 {
+				if status := send("POST"); status != http.StatusOK {
+					t.Errorf("marked %v, request %d: got %d", marked, i, status)
+				}
+			}
+			expectItems(t, c, "payee", "money")
+		})
+	}
+}
+
+func TestRevokedSessionCannotRepeatItsRequest(t *testing.T) {
+	for _, method := range []string{"GET", "POST"} {
+		withRoute(t, func(r *http.Request) (int, error) {
+			if _, err := banyan.Call(r.Context(), baskets.Of("session"), requireItem{}); err != nil {
+				return 0, err
+			}
+			visited := "visits"
+			if r.Method == "GET" {
+				visited = "session"
+			}
+			return onBasket(r.Context(), visited, "add", "seen")
+		}, func(c *servicetest.Cluster, send func(string) int) {
+			must(t, addItem(c.On(0), "session", "valid"))
+			first := send(method)
+			_, err := onBasket(c.On(0), "session", "clear", "")
+			must(t, err)
+			if repeat := send(method); first != http.StatusOK || repeat != http.StatusUnprocessableEntity {
+				t.Errorf("%s: got %d and %d, want 200 and 422", method, first, repeat)
+			}
+		})
+	}
+}
+
+func TestPollThroughAHandlerIsFreshAndLeavesBoundedRows(t *testing.T) {
+	job := place.Jobs("poll", func(ctx context.Context, key string) error {
+		n, err := banyan.Call(ctx, baskets.Of("front"), countTwice{key})
+		if err == nil && n == 0 {
+			return place.Continue(ctx, time.Second)
+		}
+		return errors.Join(err, addItem(ctx, "done", "done"))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, job.Enqueue(c.On(0), "k"))
+		c.Pass(10500 * time.Millisecond)
+		before := len(backUp(t, c)) // only the backup has all rows
+		c.Pass(100 * time.Second)
+		if after := len(backUp(t, c)); after > before*5/4 {
+			t.Errorf("got %d bytes after 10 polls, and %d after 110", before, after)
+		}
+		must(t, addItem(c.On(0), "k", "x"))
+		c.Pass(time.Minute)
+		expectItems(t, c, "done", "done")
+	}, baskets, job, servicetest.FewShards())
 }

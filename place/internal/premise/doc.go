@@ -12,7 +12,7 @@
 //	had an effect elsewhere        gets a new reply, but the call must again change nothing, and a refusal stays
 //	changed the same receiver      gets the same outcome
 //
-// A run may crash at any time, so it stores a [Row] for each such outcome before its next send, the follower. If the
-// follower has no effect either, the row is deleted when the run fails. A row that a crash has left behind is deleted by
-// the next run that sees its follower have no effect.
+// A run may crash at any time, so it stores a [Row] for each such outcome before its next send, the follower. If that
+// has no effect either, its own row leads on to the send after it. A run that has followed this chain to its end, and
+// has met no effect, deletes the rows.
 package premise

@@ -25,7 +25,7 @@ const (
 
 // Row says that a run has sent something after an outcome.
 type Row struct {
-	// Follower is the id of the latest such send, or Untracked. It is "" only if there is no row.
+	// Follower is the id of the next send, or Untracked. It is "" only if there is no row.
 	Follower string
 	// Reply is the outcome of a read. A call has none here, because its receiver stores it.
 	Reply []byte
@@ -43,8 +43,6 @@ type Store interface {
 }
 
 const (
-	// window is how many rows of a list follow each send. Older ones become Untracked, which keeps the cost linear.
-	window = 4
 	// These bound one transaction. A single reply may be larger.
 	editRows, editSize = 256, 1 << 20
 	// maxHeld bounds the replies that a run holds in memory, and maxEntries their number.
@@ -66,36 +64,55 @@ type Run struct {
 	entries   map[string]*entry
 	anywhere  list             // the calls that no effect has followed
 	receivers map[string]*list // the calls and reads since the run has last changed their receiver
-	harmless  map[string]bool  // the sends whose receivers have reported that they have changed nothing
-	held      []*entry         // the reads whose replies may be in memory, oldest first
-	heldSize  int
-	replayed  string // a receiver whose earlier reply this run has got, or ""
+	// builtOn counts, for each query, the reads that a change has followed. So the id of a read does not depend on the
+	// order in which the run makes different ones.
+	builtOn  map[string]int
+	sends    map[string]sendState
+	pending  int      // how many of sends are
+	held     []*entry // the reads whose replies may be in memory, oldest first
+	heldSize int
+	replayed string // a receiver whose earlier reply this run has got, or ""
 }
+
+// sendState is what a run knows about a send. It is zero if the run has not made it.
+type sendState uint8
+
+const (
+	pending sendState = 1 + iota
+	// undelivered has had no effect in this run, and says nothing about another.
+	undelivered
+	// failed and answered have had no effect in any run. Only the outcome of an answered one is stored.
+	failed
+	answered
+	// changed may have had an effect.
+	changed
+)
+
+func (s sendState) isHarmless() bool { return s == failed || s == answered }
 
 // entry is a row that the run may have to write.
 type entry struct {
 	id       string
+	query    string // "" for a call
 	reply    []byte
-	changed  bool   // reply is not stored
-	follower string // in the stored row, or "" if the run has not written that
-	own      bool   // no other run has built on it
-	isRecent bool
-	followed bool // a send has begun after it
+	follower string // in the stored row, or "" if no send has followed it
+	created  bool   // this run has created the row
+	// unstored says that the run has got the outcome since it last wrote the row.
+	unstored   bool
+	isUnlinked bool
 }
 
 // list has entries that the same sends follow.
 type list struct {
-	recent, older []*entry
-	awaits        string // the latest send
-	// changes counts the sends that may have changed the receiver, of which lastChange is the latest.
-	changes    int
-	lastChange string
+	entries []*entry
+	// unlinked has those whose rows may not lead to the next send.
+	unlinked []*entry
 }
 
 // Begin starts a run. first says that no earlier one has sent anything. lost is the outcome that stands for a reply
 // which the run has had no memory for.
 func Begin(s Store, first bool, lost []byte) *Run {
-	return &Run{store: s, first: first, lost: lost, editing: make(chan struct{}, 1)}
+	return &Run{store: s, first: first, lost: lost, editing: make(chan struct{}, 1), sends: map[string]sendState{}}
 }
 
 func probeID(call string) string  { return "p" + call }
@@ -122,21 +139,20 @@ func (r *Run) Repeat(ctx context.Context, to, call string) (Repeat, error) {
 	return Reopen, nil
 }
 
-// binds reports whether a run may have built on the outcome of a stored row. With mu held.
+// binds reports whether another run may have built on the outcome of a stored row. With mu held.
 func (r *Run) binds(id string, stored Row) bool {
-	if e := r.entries[id]; e != nil && e.own {
-		return false
-	}
-	return stored.Follower != "" && !r.harmless[stored.Follower]
+	e := r.entries[id]
+	return stored.Follower != "" && (e == nil || !e.created)
 }
 
 // Read is called with the outcome of a read, which is nil if there has been no answer. It returns the outcome that the
 // run must use instead, or nil. The row is looked up after the read, because a concurrent run stores it before the
 // change that the read may have seen.
 func (r *Run) Read(ctx context.Context, to, query string, outcome []byte) (earlier []byte, _ error) {
+	query = strconv.Quote(to) + query
 	r.mu.Lock()
-	id := replayID(strconv.Quote(to) + strconv.Itoa(r.at(to).changes) + " " + query)
-	full := len(r.entries) >= maxEntries
+	id := replayID(strconv.Itoa(r.builtOn[query]) + query)
+	full := len(r.entries)+len(r.builtOn) >= maxEntries
 	r.mu.Unlock()
 	if full {
 		return nil, ErrTooMany
@@ -156,28 +172,26 @@ func (r *Run) Read(ctx context.Context, to, query string, outcome []byte) (earli
 		earlier, outcome = rows[0].Reply, rows[0].Reply
 	}
 	if outcome != nil {
-		r.hold(r.at(to), id, outcome)
+		r.hold(r.at(to), id, query, outcome)
 	}
 	return earlier, nil
 }
 
 // hold adds a read to a list. With mu held.
-func (r *Run) hold(l *list, id string, reply []byte) {
-	e := r.add(l, id)
-	if bytes.Equal(e.reply, reply) {
+func (r *Run) hold(l *list, id, query string, reply []byte) {
+	if e := r.entries[id]; e != nil && bytes.Equal(e.reply, reply) {
 		return
 	}
+	e := r.add(l, id)
+	e.query = query
 	if len(e.reply) <= len(r.lost) {
 		r.held = append(r.held, e)
 	}
 	r.setReply(e, reply)
-	e.changed = true
-	if !e.isRecent {
-		e.isRecent = true
-		l.recent = append(l.recent, e)
-	}
 	for r.heldSize > maxHeld && len(r.held) > 0 {
-		r.setReply(r.held[0], r.lost)
+		if oldest := r.held[0]; oldest.reply != nil { // else it is settled
+			r.setReply(oldest, r.lost)
+		}
 		r.held = r.held[1:]
 	}
 }
@@ -197,22 +211,42 @@ func (r *Run) at(to string) *list {
 	return r.receivers[to]
 }
 
-// add returns the entry with an id, which it adds to l if it is new. With mu held.
+// add returns the entry with an id, which the next send must follow. With mu held.
 func (r *Run) add(l *list, id string) *entry {
-	if r.entries[id] == nil {
+	e := r.entries[id]
+	if e == nil {
 		if r.entries == nil {
 			r.entries = map[string]*entry{}
 		}
-		r.entries[id] = &entry{id: id, isRecent: true}
-		l.recent = append(l.recent, r.entries[id])
+		e = &entry{id: id}
+		r.entries[id] = e
+		l.entries = append(l.entries, e)
 	}
-	return r.entries[id]
+	if !e.isUnlinked {
+		l.unlinked = append(l.unlinked, e)
+	}
+	e.isUnlinked, e.unstored = true, true
+	return e
 }
 
-// Unchanged records a call that has been answered, and has changed nothing.
+// setState is called with mu held.
+func (r *Run) setState(send string, state sendState) {
+	if r.sends[send] == pending {
+		r.pending--
+	}
+	if state == pending {
+		r.pending++
+	}
+	r.sends[send] = state
+}
+
+// Unchanged records a call that has been answered, and has not changed its receiver.
 func (r *Run) Unchanged(to, call string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if r.sends[call] == failed {
+		r.sends[call] = answered
+	}
 	r.add(&r.anywhere, probeID(call))
 	r.add(r.at(to), replayID(call))
 }
@@ -221,37 +255,48 @@ func (r *Run) Unchanged(to, call string) {
 func (r *Run) Harmless(send string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.harmless == nil {
-		r.harmless = map[string]bool{}
-	}
-	r.harmless[send] = true
+	r.setState(send, failed)
 }
 
-// Changed records a send that may have had an effect. The rows that it has followed are there to stay.
-func (r *Run) Changed(to, send string) {
+// Undelivered records a send that has not reached its receiver.
+func (r *Run) Undelivered(send string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	delete(r.harmless, send)
-	r.settle(&r.anywhere)
-	l := r.at(to)
-	r.settle(l)
-	if send == Untracked || send != l.lastChange { // the retry of a call that has timed out is the same change
-		l.changes++
+	if r.sends[send] == pending {
+		r.setState(send, undelivered)
 	}
-	l.lastChange = send
 }
 
-// settle forgets the entries of l that a send has followed. With mu held.
-func (r *Run) settle(l *list) {
-	drop := func(e *entry) bool {
-		if e.followed {
-			delete(r.entries, e.id)
-			r.setReply(e, nil)
+// Changed records a send that may have had an effect. The rows that it has followed are there to stay. It reports false
+// for the retry of such a send, as after a timeout.
+func (r *Run) Changed(to, send string) (isNew bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	isNew = r.sends[send] != changed || send == Untracked
+	r.setState(send, changed)
+	r.settle(&r.anywhere, !isNew)
+	r.settle(r.at(to), !isNew)
+	return isNew
+}
+
+// settle forgets the entries of l that a send has followed, or all of them. With mu held.
+func (r *Run) settle(l *list, all bool) {
+	isSettled := func(e *entry) bool { return all || e.follower != "" }
+	for _, e := range l.entries {
+		if !isSettled(e) { // another goroutine has got it meanwhile
+			continue
 		}
-		return e.followed
+		delete(r.entries, e.id)
+		r.setReply(e, nil)
+		if e.query != "" && e.follower != "" {
+			if r.builtOn == nil {
+				r.builtOn = map[string]int{}
+			}
+			r.builtOn[e.query]++
+		}
 	}
-	l.recent = slices.DeleteFunc(l.recent, drop)
-	l.older = slices.DeleteFunc(l.older, drop)
+	l.entries = slices.DeleteFunc(l.entries, isSettled)
+	l.unlinked = slices.DeleteFunc(l.unlinked, isSettled)
 }
 
 // Replayed returns a receiver whose reply to an earlier run this one has got because of a later change, or "".

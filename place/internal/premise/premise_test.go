@@ -57,7 +57,7 @@ func send(t *testing.T, r *Run, to, call string, hasEffect bool) Repeat {
 }
 
 // Each run of a fixed program stops at a random call, by a failure or a crash. What any run has built on must never be
-// asked again. The rest must be, once a run has got to the end of a short program.
+// asked again. The rest must be, once a run has got to the end.
 func TestRunsStopAnywhere(t *testing.T) {
 	type call struct {
 		to        string
@@ -65,7 +65,7 @@ func TestRunsStopAnywhere(t *testing.T) {
 	}
 	for seed := range uint64(2000) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		program := make([]call, 1+random.IntN(3*window))
+		program := make([]call, 1+random.IntN(12))
 		for i := range program {
 			program[i] = call{fmt.Sprint(random.IntN(3)), random.IntN(4) == 0}
 		}
@@ -89,7 +89,7 @@ func TestRunsStopAnywhere(t *testing.T) {
 			}
 			for i, c := range program[:stop] {
 				got, want := send(t, r, c.to, fmt.Sprint(i), c.hasEffect), required(i, reached)
-				exact := !crashed || run == runs-1 && len(program) <= window
+				exact := !crashed || run == runs-1
 				if !c.hasEffect && (got < want || exact && got != want) {
 					t.Fatalf("seed %d, run %d, call %d of %v: got %d, want %d", seed, run, i, program, got, want)
 				}
@@ -131,7 +131,7 @@ func TestEditsGrowLinearly(t *testing.T) {
 		send(t, r, "a", fmt.Sprint(i), false)
 	}
 	must(t, r.Release(t.Context()))
-	if limit := 2 * (window + 2) * calls; store.edited > limit || len(store.rows) > 0 {
+	if limit := 4 * calls; store.edited > limit || len(store.rows) > 0 {
 		t.Errorf("got %d edits and %d rows, want at most %d and none", store.edited, len(store.rows), limit)
 	}
 }
@@ -155,5 +155,54 @@ func TestRepliesInMemoryAreBounded(t *testing.T) {
 	r = Begin(store, false, lost)
 	if first, last := read(r, 0), read(r, 39); !bytes.Equal(first, lost) || len(last) != 1<<20 {
 		t.Errorf("got %d and %d bytes", len(first), len(last))
+	}
+}
+
+// The first run retries a payment that has timed out. Its repeat in the second run is answered at once.
+func TestReadBetweenTriesIsNotReplayed(t *testing.T) {
+	store := newMemory()
+	for run, tries := range []int{2, 1} {
+		r := Begin(store, false, nil)
+		for range tries {
+			_, err := r.Read(t.Context(), "a", "status", []byte("unpaid"))
+			must(t, err)
+			send(t, r, "a", "pay", true)
+		}
+		if earlier, err := r.Read(t.Context(), "a", "status", []byte("paid")); earlier != nil || err != nil {
+			t.Errorf("run %d: got %q, %v after the payment", run, earlier, err)
+		}
+	}
+}
+
+func TestReadsAreFoundInAnyOrder(t *testing.T) {
+	store := newMemory()
+	for run, items := range [][]string{{"x", "y"}, {"y", "x"}} {
+		r := Begin(store, run == 0, nil)
+		for _, item := range items {
+			earlier, err := r.Read(t.Context(), "a", "has "+item, fmt.Append(nil, run))
+			if run == 1 && string(earlier) != "0" || err != nil {
+				t.Errorf("%s: got %q, %v, want the first reply", item, earlier, err)
+			}
+			send(t, r, "a", "add "+item, true)
+		}
+	}
+}
+
+func TestConcurrentSendsAreReleased(t *testing.T) {
+	store := newMemory()
+	r := Begin(store, true, nil)
+	send(t, r, "a", "first", false)
+	for _, call := range []string{"second", "third"} {
+		must(t, r.Before(t.Context(), "a", call))
+	}
+	r.Harmless("second")
+	must(t, r.Release(t.Context()))
+	if len(store.rows) == 0 {
+		t.Error("the rows are deleted while a send is under way")
+	}
+	r.Undelivered("third")
+	must(t, r.Release(t.Context()))
+	if len(store.rows) > 0 {
+		t.Errorf("got the rows %v", store.rows)
 	}
 }

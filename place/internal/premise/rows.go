@@ -3,6 +3,7 @@
 package premise
 
 import (
+	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -10,22 +11,24 @@ import (
 
 // edit is a change of the row of an entry. It has copies, because the store works without Run.mu.
 type edit struct {
-	e       *entry
-	want    Row
-	changed bool // want.Reply replaces the stored one
-	wasOwn  bool
-	// These are set by the transaction.
+	e     *entry
+	reply []byte
+	// created and follower begin as those of the entry, and are set by the transaction.
+	created  bool
 	follower string
-	own      bool
 }
 
 // Before stores the outcomes on which a send to a receiver may build. send is its id, or Untracked. After an error, it
 // must not be sent.
 func (r *Run) Before(ctx context.Context, to, send string) error {
 	r.mu.Lock()
+	isRetry := r.sends[send] == changed && send != Untracked
+	if !isRetry {
+		r.setState(send, pending)
+	}
 	idle := len(r.entries) == 0
 	r.mu.Unlock()
-	if idle {
+	if idle || isRetry { // another run may need no retry, and so does not see what came between the tries
 		return nil
 	}
 	unlock, err := r.lock(ctx)
@@ -35,25 +38,10 @@ func (r *Run) Before(ctx context.Context, to, send string) error {
 	defer unlock()
 
 	r.mu.Lock()
-	lists := []*list{&r.anywhere, r.at(to)}
-	var edits []*edit
-	for _, l := range lists {
-		l.awaits = send
-		edits = append(edits, l.edits(send)...)
-	}
+	edits := slices.Concat(r.editsOf(&r.anywhere, send), r.editsOf(r.at(to), send))
 	r.mu.Unlock()
-
-	err = r.apply(ctx, edits, func(c *edit, stored Row) Row {
-		row := c.want
-		c.own = c.wasOwn || stored.Follower == "" || r.isHarmless(stored.Follower)
-		if !c.own && row.Follower != Untracked { // that follower may have had an effect
-			row.Follower = stored.Follower
-		}
-		if stored.Follower != "" && (!c.own || !c.changed) {
-			row.Reply = stored.Reply
-		}
-		c.follower = row.Follower
-		return row
+	err = inChunks(edits, func(edits []*edit, ids []string) error {
+		return r.store.Edit(ctx, ids, func(i int, stored Row) Row { return r.follow(edits[i], stored, send) })
 	})
 	if err != nil {
 		return err
@@ -61,70 +49,112 @@ func (r *Run) Before(ctx context.Context, to, send string) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range edits {
-		c.e.follower, c.e.own = c.follower, c.own
-		c.e.changed = c.e.changed && !slices.Equal(c.e.reply, c.want.Reply)
-		c.e.followed = true
-	}
-	for _, l := range lists {
-		l.age()
+		c.e.follower, c.e.created = c.follower, c.created
+		c.e.unstored = !bytes.Equal(c.e.reply, c.reply)
 	}
 	return nil
 }
 
-// edits returns what must be written before a send. With Run.mu held.
-func (l *list) edits(send string) (edits []*edit) {
-	for i, e := range l.recent {
-		follower := send
-		if i < len(l.recent)-window {
-			follower = Untracked
+// editsOf returns what must be written before a send. With mu held.
+func (r *Run) editsOf(l *list, send string) (edits []*edit) {
+	l.unlinked = slices.DeleteFunc(l.unlinked, func(e *entry) bool {
+		// The row of an answered follower leads on to later sends.
+		e.isUnlinked = e.unstored || e.follower != Untracked && r.sends[e.follower] != answered
+		return !e.isUnlinked
+	})
+	for _, e := range l.unlinked {
+		polls := e.id == probeID(send) || e.id == replayID(send) // it does not build on itself
+		if !polls && (e.unstored || e.follower != send) {
+			edits = append(edits, &edit{e: e, reply: e.reply, created: e.created})
 		}
-		if (e.follower == follower || e.follower == Untracked) && !e.changed {
-			continue
-		}
-		if e.id == probeID(send) || e.id == replayID(send) { // a call that polls does not build on itself
-			continue
-		}
-		edits = append(edits, &edit{e: e, want: Row{follower, e.reply}, changed: e.changed, wasOwn: e.own})
 	}
 	return edits
 }
 
-// age moves the entries whose rows need no further edits out of recent. With Run.mu held.
-func (l *list) age() {
-	l.recent = slices.DeleteFunc(l.recent, func(e *entry) bool {
-		e.isRecent = e.follower != Untracked || e.changed
-		if !e.isRecent {
-			l.older = append(l.older, e)
-		}
-		return !e.isRecent
-	})
+// follow returns the row of an edit.
+func (r *Run) follow(c *edit, stored Row, send string) Row {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	c.created = c.e.created || stored.Follower == ""
+	row := Row{send, c.reply}
+	if !c.created {
+		row.Reply = stored.Reply
+	}
+	switch state := r.sends[stored.Follower]; {
+	case stored.Follower == "", stored.Follower == send, state.isHarmless():
+	case !c.created: // the follower in another run may have had an effect
+		row.Follower = stored.Follower
+	case state != undelivered: // two sends follow it at once
+		row.Follower = Untracked
+	}
+	c.follower = row.Follower
+	return row
 }
 
-// Release is called when the run has failed. It deletes the rows of the outcomes on which nothing has been built.
+// Release is called when the run has ended, and another may follow. It deletes the rows of the outcomes on which no run
+// has built.
 func (r *Run) Release(ctx context.Context) error {
 	unlock, err := r.lock(ctx)
 	if err != nil {
 		return err
 	}
 	defer unlock()
+	var lists [][]*edit
 	r.mu.Lock()
-	var edits []*edit
-	for _, l := range append(slices.Collect(maps.Values(r.receivers)), &r.anywhere) {
-		if !r.harmless[l.awaits] {
-			continue
-		}
-		for _, e := range slices.Concat(l.recent, l.older) {
-			if e.own || r.harmless[e.follower] {
-				edits = append(edits, &edit{e: e, follower: e.follower})
-			}
+	if r.pending == 0 { // else a goroutine may still have an effect
+		for _, l := range append(slices.Collect(maps.Values(r.receivers)), &r.anywhere) {
+			lists = append(lists, l.releasable())
 		}
 	}
 	r.mu.Unlock()
-	return r.apply(ctx, edits, func(c *edit, stored Row) Row {
-		if stored.Follower != c.follower { // a concurrent run has gone further
-			return stored
+	for _, edits := range lists {
+		if err := r.release(ctx, edits); err != nil {
+			return err
 		}
-		return Row{}
+	}
+	return nil
+}
+
+// releasable returns nil if no send has followed any entry. With Run.mu held.
+func (l *list) releasable() (edits []*edit) {
+	if !slices.ContainsFunc(l.entries, func(e *entry) bool { return e.follower != "" }) {
+		return nil
+	}
+	for _, e := range l.entries {
+		edits = append(edits, &edit{e: e, created: e.created})
+	}
+	return edits
+}
+
+// release deletes the rows of one list, unless one of them leads to a send that may have had an effect.
+func (r *Run) release(ctx context.Context, edits []*edit) error {
+	isBuiltOn := false
+	err := inChunks(edits, func(edits []*edit, ids []string) error {
+		rows, err := r.store.Find(ctx, ids...)
+		if err != nil {
+			return err
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		for i, c := range edits {
+			c.follower = rows[i].Follower
+			isOwn := c.created && c.follower == c.e.follower
+			isBuiltOn = isBuiltOn || c.follower != "" && !isOwn && !r.sends[c.follower].isHarmless()
+		}
+		return nil
+	})
+	if err != nil || isBuiltOn {
+		return err
+	}
+	// The oldest go first, so that those which an error leaves still lead to the end of the list.
+	edits = slices.DeleteFunc(edits, func(c *edit) bool { return c.follower == "" })
+	return inChunks(edits, func(edits []*edit, ids []string) error {
+		return r.store.Edit(ctx, ids, func(i int, stored Row) Row {
+			if stored.Follower != edits[i].follower { // a concurrent run has gone further
+				return stored
+			}
+			return Row{}
+		})
 	})
 }
 
@@ -137,22 +167,16 @@ func (r *Run) lock(ctx context.Context) (unlock func(), _ error) {
 	}
 }
 
-func (r *Run) isHarmless(send string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.harmless[send]
-}
-
-// apply makes edits in as many transactions as they need.
-func (r *Run) apply(ctx context.Context, edits []*edit, change func(*edit, Row) Row) error {
+// inChunks calls f with as many edits as fit into one transaction, and the ids of their rows.
+func inChunks(edits []*edit, f func(_ []*edit, ids []string) error) error {
 	for len(edits) > 0 {
 		var ids []string
 		for size := 0; len(ids) < min(len(edits), editRows) && size < editSize; {
 			next := edits[len(ids)]
-			size += len(next.want.Reply)
+			size += len(next.reply)
 			ids = append(ids, next.e.id)
 		}
-		if err := r.store.Edit(ctx, ids, func(i int, stored Row) Row { return change(edits[i], stored) }); err != nil {
+		if err := f(edits[:len(ids)], ids); err != nil {
 			return err
 		}
 		edits = edits[len(ids):]

@@ -32,6 +32,10 @@ type Sent struct {
 
 func (s Sent) key() rowKey { return rowKey{Space: spaceSent, Slot: s.Bucket, Name: s.ID} }
 
+func (s Sent) hintKey() rowKey {
+	return rowKey{Space: spaceSentTTL, Slot: s.Bucket, At: s.Expires, Name: s.ID}
+}
+
 // ExtendSent makes the stored row with the id of s last as long as s. It reports whether there is such a row.
 func (d *DB) ExtendSent(tx *db.Tx, s Sent) (ok bool, _ error) {
 	found, ok, err := d.FindSent(tx, s)
@@ -90,11 +94,16 @@ func (d *DB) PutSent(tx *db.Tx, s Sent) error {
 	if err := tablesOf(d).shards.Put(tx, s.key(), value); err != nil {
 		return err
 	}
-	return tablesOf(d).shards.Put(tx, rowKey{Space: spaceSentTTL, Slot: s.Bucket, At: s.Expires, Name: s.ID}, nil)
+	return tablesOf(d).shards.Put(tx, s.hintKey(), nil)
 }
 
-// DeleteSent deletes the row with the id of s.
-func (d *DB) DeleteSent(tx *db.Tx, s Sent) error { return tablesOf(d).shards.Delete(tx, s.key()) }
+// DeleteSent deletes a result of FindSent.
+func (d *DB) DeleteSent(tx *db.Tx, s Sent) error {
+	if err := tablesOf(d).shards.Delete(tx, s.key()); err != nil {
+		return err
+	}
+	return tablesOf(d).shards.Delete(tx, s.hintKey())
+}
 
 // appendTexts appends the length and the bytes of each text.
 func appendTexts(b []byte, texts ...string) []byte {
