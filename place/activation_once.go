@@ -68,6 +68,9 @@ type stampedCall struct {
 	request turn.Stamped
 	// hasReceipt says that its position has a receipt already, which a temporary error leaves as it is.
 	hasReceipt bool
+	// storedExpiry is that of the receipt at its position if it is late enough, or 0. A call that polls keeps it, because
+	// each new expiry has a row of its own.
+	storedExpiry int64
 	// replaces says that the call has a stored outcome, which says that neither it nor its own calls changed anything.
 	replaces bool
 	moved    bool // its id is not that in text: see findElsewhere
@@ -302,7 +305,10 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 	}
 	same := c.isOwn(found)
 	c.bound = isBound(found) && same
-	c.hasReceipt = found.Outcome != nil || !l.expiresSoon(found, c.ttl)
+	if c.sort == stampDerived && !l.expiresSoon(found, c.ttl) {
+		c.storedExpiry = found.Expires
+	}
+	c.hasReceipt = found.Outcome != nil || c.storedExpiry != 0
 	if isBound(found) && !same && !c.idempotent {
 		return found, false, c.mismatch()
 	}
@@ -559,6 +565,9 @@ type receipts struct {
 // add leaves out an outcome that does not fit. A repeat then learns only that the call has taken effect.
 func (r *receipts) add(c *stampedCall, outcome []byte) {
 	receipt := store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Detail: c.storedDetail(), Outcome: outcome}
+	if c.storedExpiry != 0 && len(outcome) > 0 && (outcome[0] == outcomeUnchanged || outcome[0] == outcomeRefusal) {
+		receipt.Expires = c.storedExpiry
+	}
 	if r.entry.ReceiptSize(receipt) > r.room { // a repeat must then have the very same message
 		receipt.Detail = ""
 	}

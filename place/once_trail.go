@@ -128,7 +128,9 @@ func (c *cause) trailID() string { return trailID(c.work, c.id()) }
 
 // trailReceipt returns the row of a trail: see trail_rows.go.
 func (c *cause) trailReceipt(trail []byte) store.Receipt {
-	expires := c.a.clock().Now().Add(c.trailLifetime())
+	// Each new expiry has a row of its own, which a handler that is polled would add each time.
+	grain := min(c.trailLifetime()/4, time.Hour)
+	expires := c.a.clock().Now().Add(c.trailLifetime() + grain).Truncate(grain)
 	return store.Receipt{ID: c.trailID(), Expires: storedTime(expires), Outcome: trail}
 }
 
