@@ -101,6 +101,7 @@ func Generate(seed uint64) *Scenario {
 	g.addDistantBackup()
 	g.addUnordered()
 	g.addKeys()
+	g.addPremises()
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s
 }
