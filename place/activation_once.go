@@ -68,8 +68,8 @@ type stampedCall struct {
 	request turn.Stamped
 	// hasReceipt says that its position has a receipt already, which a temporary error leaves as it is.
 	hasReceipt bool
-	// storedExpiry is that of the receipt at its position if it is late enough, or 0. A call that polls keeps it, because
-	// each new expiry has a row of its own.
+	// storedExpiry is that of the receipt at its position if it is late enough, or 0. A call that polls keeps it,
+	// because each new expiry has a row of its own.
 	storedExpiry int64
 	// replaces says that the call has a stored outcome, which says that neither it nor its own calls changed anything.
 	replaces bool

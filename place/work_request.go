@@ -18,8 +18,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// failedRequests has the workID.sends of those that have failed temporarily on a node. Two runs of a request may be under
-// way together, so only the next run after such a failure lets a call without an effect have one.
+// failedRequests has the workID.sends of those that have failed temporarily on a node. Two runs of a request may be
+// under way together, so only the next run after such a failure lets a call without an effect have one.
 type failedRequests struct{ recentMap[string, bool] }
 
 const maxFailedRequests = 1 << 13

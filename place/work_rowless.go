@@ -19,8 +19,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// A log entry and a request store no trail before they send. The hold of an entry stores its calls, so that a late retry
-// is refused.
+// A log entry and a request store no trail before they send. The hold of an entry stores its calls, so that a late
+// retry is refused.
 
 // resumeRowless sets the trail of a run. calls is a stored trail, or empty.
 func (r *workRun) resumeRowless(ctx context.Context, calls []byte) {
