@@ -83,7 +83,15 @@ func spawnerOf[S any](start func(context.Context, *banyan.Self) (S, error)) func
 }
 
 func declare(name string, opts []Option) *declaration {
-	d := &declaration{name: name, shutdown: stopTime}
+	return (&declaration{name: name, shutdown: stopTime}).with(opts)
+}
+
+// declareSaved returns a declaration with the defaults that Entities and Singleton share.
+func declareSaved(name string) *declaration {
+	return &declaration{name: name, shutdown: stopTime, saving: transactional}
+}
+
+func (d *declaration) with(opts []Option) *declaration {
 	for _, o := range opts {
 		o.apply(d)
 	}

@@ -17,7 +17,9 @@ const (
 	conflict = "options conflict"
 )
 
-var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMove"}
+var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMove", "Unsaved"}
+
+func isSavingOption(name string) bool { return slices.Contains(savingOptions, name) }
 
 var (
 	jobOnlyOptions = []string{"JobTimeout", "Concurrency", "Grace", "Limit", "LimitBy", "Rate", "Shared", "OnFailure", "Interruptible", "Deadline"}
@@ -98,7 +100,7 @@ func (d *declaration) pointless(option, sort string) string {
 		option == "Limit" && d.job.limits.Total == 0, option == "Rate" && d.job.limits.Starts == 0:
 		return "its value is not positive"
 	case slices.Contains(retryOptions, option) && sort != "a job" && !d.inRows():
-		return "posts and dead letters need Transactional or Saved, in the database"
+		return "the process cannot receive posts with " + d.savingOption()
 	case option == "ExpireAfter" && d.saving == unsaved:
 		return "no state is saved; use Idle"
 	case slices.Contains(savingOptions, option) && len(d.stores) > 1:

@@ -4,7 +4,7 @@
 // rather than to one node. Each of its processes has at most one valid holder, the node that runs it, and fails
 // over to another node with its saved state.
 //
-//	var carts = place.Entities("cart", NewCart, place.Transactional())
+//	var carts = place.Entities("cart", NewCart)
 //
 //	func main() { service.Main("shop", carts) } // on every node
 //
@@ -19,7 +19,6 @@
 //
 //   - Run a process for every key: [Entities], [Kind.Of], [Key], [Idle], [Delete].
 //   - Run one process in the cluster: [Singleton].
-//   - Save its state: [Transactional].
 //   - Send it a message later: [Remind], [RegisterReminder].
 //   - Change another entity exactly once: [Post].
 //   - Make a call safe to repeat: [Once].
@@ -69,7 +68,7 @@
 //	// Register every message type. The prefix "%" lets it gain fields in later builds.
 //	func init() { banyan.RegisterCall[AddItem]("%cart_add") }
 //
-//	var carts = place.Entities("cart", NewCart, place.Transactional())
+//	var carts = place.Entities("cart", NewCart)
 //
 //	func main() { service.Main("shop", carts) }
 //
@@ -82,7 +81,7 @@
 // *banyan.Self) error instead of Call; register it with [banyan.RegisterCast], and send it with [Post] or
 // [banyan.Cast].
 //
-// The handling of one message is called a turn. With [Transactional], a turn's changes commit before its reply is
+// The handling of one message is called a turn. A turn's changes commit before its reply is
 // sent, and roll back if the handler returns an error. A turn may run again after a failure, so do external I/O in
 // a job rather than in a handler.
 //
@@ -181,7 +180,7 @@
 // [Singleton] declares a process of which the cluster runs one instance. Its constructor and messages have the same
 // form as those of an entity:
 //
-//	var scheduler = place.Singleton("scheduler", NewScheduler, place.Transactional())
+//	var scheduler = place.Singleton("scheduler", NewScheduler)
 //
 //	n, err := banyan.Call(ctx, scheduler, Next{})
 //
@@ -191,11 +190,11 @@
 //
 // # Save state
 //
-// Use [Transactional]. Each turn is then a transaction: its replies and casts are sent when its changes are
-// durable, and an error rolls them back. If replies must not wait for a commit, and a crash may lose recent
-// changes, use [SavedEvery] or [SavedOnMove]. [Saved] is for existing programs: it waits for the commit, but does
-// not roll back. Each of these options accepts a [Store] to use instead of the database. Without any of them,
-// nothing is saved, and each start begins with the constructor's result.
+// Entities and singletons are [Transactional] by default. Each turn is a transaction: its replies and casts are sent
+// when its changes are durable, and an error rolls them back. If replies must not wait for a commit, and a crash may
+// lose recent changes, use [SavedEvery] or [SavedOnMove]. [Saved] waits for the commit, but does not roll back. Each
+// of these options accepts a [Store] to use instead of the database. With [Unsaved], which is the default for the
+// children of a tree, nothing is saved, and each start begins with the constructor's result.
 //
 // The saved state consists of the exported fields, or of the result of a Snapshot method; see [Snapshotter]. At a
 // start the constructor runs first, and then the fields are set or Restore is called. If the stored state cannot be

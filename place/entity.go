@@ -33,7 +33,7 @@ type entityKind struct {
 // Entities declares a kind of entities: one process for each key, running somewhere in the cluster. Pass the result
 // to service.Main or [Start] on every node, and send messages to [Kind.Of]:
 //
-//	var carts = place.Entities("cart", NewCart, place.Transactional())
+//	var carts = place.Entities("cart", NewCart)
 //
 //	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"})
 //
@@ -44,8 +44,9 @@ type entityKind struct {
 // start is the constructor. It runs each time an entity starts, before any saved state is applied, and can call
 // [Key] to get the entity's key. It may take 30 seconds, unless [StartTimeout] sets another limit.
 //
-// The state is not saved unless opts include a saving option, usually [Transactional]. Other common options are
-// [Idle], [ExpireAfter] and [Shards]. The options of a [Singleton] apply too, except [Prefer] and [Takeover].
+// The state is saved, and each turn is a transaction: see [Transactional]. To keep the state only in memory, pass
+// [Unsaved]. Other common options are [Idle], [ExpireAfter] and [Shards]. The options of a [Singleton] apply too,
+// except [Prefer] and [Takeover].
 //
 // Messages may come from other nodes, so register each message type with [banyan.RegisterCall] or
 // [banyan.RegisterCast] when the program starts. A node logs a warning for a message that could not be sent between
@@ -55,8 +56,9 @@ type entityKind struct {
 // so it cannot recreate a deleted entity. If no state is stored, a call fails with [ErrNoEntity], and a cast or a
 // post, such as the [Reply] of a job, is dropped.
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
-	d := declare(name, append([]Option{option{"", func(d *declaration) { d.shards, d.startTimeout = defaultShards, defaultStartTimeout }}}, opts...))
-	k := &entityKind{d: d.withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}
+	d := declareSaved(name)
+	d.shards, d.startTimeout = defaultShards, defaultStartTimeout
+	k := &entityKind{d: d.with(opts).withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}
 	placed := declaration{name: "shard", want: d.want, copies: max(d.shards, 1), isShard: true}
 	if placed.want.Spread == 0 {
 		Spread(route.Node).apply(&placed)

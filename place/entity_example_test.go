@@ -47,7 +47,7 @@ func (m Bonus) Cast(w *Wallet, _ *banyan.Self) error {
 
 var wallets = place.Entities("wallet", func(context.Context, *banyan.Self) (*Wallet, error) {
 	return &Wallet{}, nil
-}, place.Transactional())
+})
 
 func init() {
 	banyan.RegisterCall[Adjust]("%wallet_adjust")

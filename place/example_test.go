@@ -29,7 +29,7 @@ func (Next) Call(n *Numbers, _ *banyan.Self) (int, error) {
 // Every node declares the same.
 var numbers = place.Singleton("numbers", func(context.Context, *banyan.Self) (*Numbers, error) {
 	return &Numbers{Last: 100}, nil // of the first one ever: afterwards Last is set to what was saved
-}, place.Transactional())
+})
 
 func init() { banyan.RegisterCall[Next]("%next") } // it travels between nodes
 
@@ -74,7 +74,7 @@ func Example() {
 func ExampleSingleton() {
 	invoices := place.Singleton("invoice_numbers", func(context.Context, *banyan.Self) (*Numbers, error) {
 		return &Numbers{}, nil
-	}, place.Transactional())
+	})
 	ctx, stop := startWallets(invoices) // in a program: service.Main("shop", invoices)
 	defer stop()
 

@@ -54,14 +54,14 @@ const (
 // [Entities]. To list entities with their states in pages, use [IndexBy].
 //
 //	var inDebt = place.Index("debt", func(w *Wallet) (int64, bool) { return w.Cents, w.Cents < 0 })
-//	var wallets = place.Entities("wallet", NewWallet, place.Transactional(), inDebt)
+//	var wallets = place.Entities("wallet", NewWallet, inDebt)
 //
 // The function of returns the value to index, and whether to include the entity. It runs in every turn that may
 // change the state, and its result commits with the state. It must depend only on saved fields, and must not modify
 // them. If it panics, or returns NaN or a string longer than 512 bytes, the turn fails.
 //
-// The kind must be [Transactional] or [Saved] in the database, and can have up to 16 indexes. Each index belongs to
-// one kind, and needs a name of 1 to 64 bytes that is unique within that kind.
+// The kind must commit its turns in the database, as it does by default. It can have up to 16 indexes. Each index
+// belongs to one kind, and needs a name of 1 to 64 bytes that is unique within that kind.
 //
 // An index that is added to a kind with stored entities is built in the background, from the states that
 // [Kind.Peek] returns. Until it is complete, queries fail with [ErrIndexIncomplete]. If you change what the
@@ -211,7 +211,7 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 		case d.checkReadable() != nil:
 			err = d.checkReadable()
 		case !d.saving.gated():
-			err = errors.New("it needs place.Transactional or place.Saved, so that a turn which cannot be indexed fails")
+			err = fmt.Errorf("it does not work with %s, because a turn that cannot be indexed must fail: remove that option", d.savingOption())
 		}
 		if err != nil {
 			return nil, fmt.Errorf("index %q: %w", x.name, err)

@@ -116,7 +116,7 @@ type Row[S any] struct {
 //	var byDue = place.IndexBy("due",
 //		place.Asc(func(a *Account) string { return a.Status }),
 //		place.Desc(func(a *Account) int64 { return a.Due }))
-//	var accounts = place.Entities("account", NewAccount, place.Transactional(), byDue)
+//	var accounts = place.Entities("account", NewAccount, byDue)
 //
 //	rows, next, err := byDue.Page(ctx, "", 50, "open") // the first 50 accounts whose Status is "open"
 //

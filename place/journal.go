@@ -27,7 +27,7 @@ type journalEntry struct {
 }
 
 var errOutcomeUnknown = fmt.Errorf("%w: an earlier attempt of the calling handler may have done this already, and the "+
-	"destination cannot tell; declare it with place.Transactional, in the database", banyan.ErrReplyLost)
+	"destination cannot tell; declare it without a saving option or a place.Store", banyan.ErrReplyLost)
 
 // journal returns nil if the calling process cannot store receipts either.
 func (n *nestedCall) journal() *journalEntry {

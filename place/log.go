@@ -80,11 +80,11 @@ const (
 	maxPageRows = 1000
 )
 
-// Log applies to [Entities] that are [Transactional] or [Saved]. It declares a log with entries of type T for each
+// Log applies to [Entities]. It declares a log with entries of type T for each
 // entity of the kind:
 //
 //	var history = place.Log[Entry]("history", place.Keep(90*24*time.Hour))
-//	var accounts = place.Entities("account", NewAccount, place.Transactional(), history)
+//	var accounts = place.Entities("account", NewAccount, history)
 //
 // An entry commits with the turn that appends it. Entries are not loaded when the entity starts, and are deleted
 // with the entity. A kind can have up to 16 logs, and a log can belong to only one kind.

@@ -42,7 +42,7 @@ func init() {
 // An index lists keys in the order of a value in their state.
 func ExampleIndex() {
 	byNick := place.Index("nick", func(p *Player) (string, bool) { return p.Nick, p.Nick != "" })
-	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), byNick)
+	players := place.Entities("player", newPlayer, place.Shards(1), byNick)
 	ctx, stop := startWallets(players)
 	defer stop()
 
@@ -77,7 +77,7 @@ func ExampleIndexBy() {
 	byNick := place.IndexBy("nick",
 		place.Asc(func(p *Player) string { return p.Nick }),
 		place.Where(func(p *Player) bool { return p.Nick != "" }))
-	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), byNick)
+	players := place.Entities("player", newPlayer, place.Shards(1), byNick)
 	ctx, stop := startWallets(players)
 	defer stop()
 
@@ -114,7 +114,7 @@ func ExampleIndexBy() {
 // A turn that takes the value of another entity is rolled back.
 func ExampleUnique() {
 	byNick := place.Unique("nick", func(p *Player) (string, bool) { return p.Nick, p.Nick != "" })
-	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), byNick)
+	players := place.Entities("player", newPlayer, place.Shards(1), byNick)
 	ctx, stop := startWallets(players)
 	defer stop()
 
@@ -130,7 +130,7 @@ func ExampleUnique() {
 
 // The log is declared as chat = place.Log[string]("chat"), and the handler of Say calls chat.Append(self, m.Text).
 func ExampleLog() {
-	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), chat)
+	players := place.Entities("player", newPlayer, place.Shards(1), chat)
 	ctx, stop := startWallets(players)
 	defer stop()
 
@@ -166,7 +166,7 @@ func ExampleKeyLog_Consume() {
 		}
 		return nil
 	})
-	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), chat)
+	players := place.Entities("player", newPlayer, place.Shards(1), chat)
 	ctx, stop := startWallets(players, archive) // in a program: service.Main("game", players, archive)
 	defer stop()
 

@@ -130,7 +130,7 @@ func (k *entityKind) reader(ctx context.Context) (reader, error) {
 func (d *declaration) checkReadable() error {
 	switch {
 	case d.saving == unsaved:
-		return fmt.Errorf("%w: the kind is not saved: declare it with place.Transactional", errors.ErrUnsupported)
+		return fmt.Errorf("%w: the kind is not saved: remove place.Unsaved from its declaration", errors.ErrUnsupported)
 	case len(d.stores) > 0:
 		return fmt.Errorf("%w: the kind is saved in a place.Store, and not in the database", errors.ErrUnsupported)
 	case d.state.Kind() != reflect.Pointer:

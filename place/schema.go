@@ -54,6 +54,9 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 		if err != nil {
 			err = fmt.Errorf("%s cannot be saved: %w", title, err)
 		}
+		if err != nil && !slices.ContainsFunc(d.given, isSavingOption) {
+			err = fmt.Errorf("%w; if the whole state may be lost at each restart, declare place.Unsaved()", err)
+		}
 	}(s.title)
 	s.dropped = d.droppedFromState()
 	if t.Implements(reflect.TypeFor[Snapshotter]()) {
@@ -77,7 +80,7 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 	}
 	switch field := s.typ.Table(); {
 	case field != "" && !d.saving.gated():
-		return nil, fmt.Errorf("field %s: a place.Map needs place.Transactional or place.Saved", field)
+		return nil, fmt.Errorf("field %s: a place.Map does not work with %s: remove that option, or use a plain map", field, d.savingOption())
 	case field != "" && len(d.stores) > 0:
 		return nil, fmt.Errorf("field %s: a place.Map needs the database, because a place.Store has one row for each state: "+
 			"use a plain map", field)

@@ -46,13 +46,13 @@ var _ banyan.Via[int] = (*Single[int])(nil)
 // the result to [Start] or service.Main on every node.
 //
 // start is the constructor, as for [banyan.Spawn]. It is called each time the singleton starts on a node, and its
-// context is canceled if that node stops holding the singleton. The state is not saved unless opts has an option
-// such as [Transactional].
+// context is canceled if that node stops holding the singleton. The state is saved, and each turn is a transaction:
+// see [Transactional]. To keep the state only in memory, pass [Unsaved].
 //
 // When the singleton is stopped, its current turn has five seconds to finish, and Terminate has another five. To
 // set other limits, use a [Tree] with supervisor.Shutdown.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
-	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
+	s := &Single[S]{d: declareSaved(name).with(opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
 	s.d.dest = func(string) any { return s }
 	s.d.resolve = func(ctx context.Context, _ string) (banyan.PID, error) {

@@ -61,11 +61,11 @@ type Restorer interface {
 type saving uint8
 
 const (
-	unsaved       saving = iota
-	onChange             // Saved
-	transactional        // Transactional
-	onTime               // SavedEvery
-	onMove               // SavedOnMove
+	unsaved       saving = iota // Unsaved
+	onChange                    // Saved
+	transactional               // Transactional
+	onTime                      // SavedEvery
+	onMove                      // SavedOnMove
 )
 
 // gated reports whether replies wait for the commit.
@@ -74,9 +74,9 @@ func (s saving) gated() bool { return s == onChange || s == transactional }
 // lazy reports whether changes are acknowledged before they are saved.
 func (s saving) lazy() bool { return s == onTime || s == onMove }
 
-// Transactional applies to [Entities], [Singleton] and [Child]. It saves the state of the process, and makes each
-// turn a transaction. A turn is the handling of one message. The state is stored in the database, or in store if
-// one is given.
+// Transactional saves the state of a process, and makes each turn a transaction. A turn is the handling of one
+// message. It is the default for [Entities] and [Singleton], so pass it only to give them a store to use instead of
+// the database, or to save the state of a [Child].
 //
 // If the handler of a call returns an error, the turn is rolled back: its changes to saved fields, its reminders
 // and its casts are discarded. Otherwise its casts and replies, including deferred replies, are sent once the turn
@@ -97,8 +97,8 @@ func (s saving) lazy() bool { return s == onTime || s == onMove }
 func Transactional(store ...Store) Option { return saved("Transactional", transactional, 0, store) }
 
 // Saved applies to [Entities], [Singleton] and [Child]. It saves the state after each message that changes it,
-// even if the handler returns an error. New programs should use [Transactional] instead. The state is stored in
-// the database, or in store if one is given. All nodes must use the same store.
+// even if the handler returns an error. Prefer the default, [Transactional]. The state is stored in the database,
+// or in store if one is given. All nodes must use the same store.
 //
 // The reply, whether deferred or not, and the next message wait for the commit. Casts do not wait. The state that
 // the constructor returns is saved with the first message, unless it is empty. Changes made by Terminate are not
@@ -122,8 +122,29 @@ func SavedEvery(most time.Duration, store ...Store) Option {
 // A crash loses all changes since the last graceful stop. A failed save is retried: see [ErrNotSaved].
 func SavedOnMove(store ...Store) Option { return saved("SavedOnMove", onMove, 0, store) }
 
+// Unsaved applies to [Entities] and [Singleton], and is the default for a [Child]. It keeps the state only in memory,
+// so each start begins with the constructor's result: after a crash, a move, a deploy or [Idle]. Use it for a cache,
+// or for a process that owns a connection.
+//
+// Turns are not rolled back, and calls are not resent. The process cannot use reminders, [Once], [Job.Add], indexes
+// or logs, and cannot receive posts. A state that an earlier build has stored is neither read nor deleted.
+func Unsaved() Option { return saved("Unsaved", unsaved, 0, nil) }
+
 func saved(name string, when saving, every time.Duration, stores []Store) Option {
 	return option{name, func(d *declaration) { d.saving, d.saveEvery, d.stores = when, every, stores }}
+}
+
+// savingOption names, for an error, what keeps a process from committing its turns in the database.
+func (d *declaration) savingOption() string {
+	switch d.saving {
+	case unsaved:
+		return "place.Unsaved"
+	case onTime:
+		return "place.SavedEvery"
+	case onMove:
+		return "place.SavedOnMove"
+	}
+	return "a place.Store"
 }
 
 // checkSaving refuses what cannot work.

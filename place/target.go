@@ -97,8 +97,10 @@ func (t target) checkRows(feature string) error {
 	switch {
 	case t.hasRows():
 		return nil
+	case !t.d.saving.gated() && t.d.deliver == nil: // a child of a tree, which is not saved by default
+		return fmt.Errorf("%w: %s needs the child %q to be declared with place.Transactional", errors.ErrUnsupported, feature, t.d.name)
 	case !t.d.saving.gated():
-		return fmt.Errorf("%w: %s needs %q to be declared with place.Transactional or place.Saved", errors.ErrUnsupported, feature, t.d.name)
+		return fmt.Errorf("%w: %s needs %q to be declared without %s", errors.ErrUnsupported, feature, t.d.name, t.d.savingOption())
 	}
 	return fmt.Errorf("%w: %s needs %q to be saved in the database, and not in a place.Store", errors.ErrUnsupported, feature, t.d.name)
 }

@@ -12,7 +12,7 @@
 //
 //	err := chat.Publish(ctx, "room1", Message{From: "ann", Text: "hello"})
 //
-// In a handler, pass self as ctx. A place.Transactional entity then publishes when its turn commits.
+// In a handler, pass self as ctx. An entity then publishes when its turn commits.
 //
 // # Subscribe to a topic
 //

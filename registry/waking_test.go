@@ -180,7 +180,7 @@ func TestConnectionWakesWorkWithLongError(t *testing.T) {
 
 func TestConnectionWakesJobThroughCallee(t *testing.T) {
 	testWaking(t, func(s *commands) waiting {
-		relays := place.Entities("relay", func(context.Context, *banyan.Self) (*relay, error) { return &relay{commands: s}, nil })
+		relays := place.Entities("relay", func(context.Context, *banyan.Self) (*relay, error) { return &relay{commands: s}, nil }, place.Unsaved())
 		w := inJob(func(ctx context.Context, key string) error {
 			if _, err := banyan.Call(ctx, relays.Of(key), forward{}); err != nil {
 				return fmt.Errorf("relay: %w", err)

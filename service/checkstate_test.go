@@ -112,7 +112,7 @@ func TestCheckStateStartsNothing(t *testing.T) {
 		t.Error("a part of the service was started")
 		return nil
 	}
-	carts := place.Entities("cart", func(context.Context, *banyan.Self) (*cart, error) { return nil, started() })
+	carts := place.Entities("cart", func(context.Context, *banyan.Self) (*cart, error) { return nil, started() }, place.Unsaved())
 	checks := 0
 	p := fakeCheck(t, func(ctx context.Context, d *db.DB, placed []place.Placed, _ func(placehook.Finding)) (int, error) {
 		checks++

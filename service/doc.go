@@ -27,7 +27,7 @@
 //
 //	func newCart(context.Context, *banyan.Self) (*Cart, error) { return &Cart{}, nil }
 //
-//	var carts = place.Entities("cart", newCart, place.Transactional())
+//	var carts = place.Entities("cart", newCart)
 //
 //	// AddItem adds an item to a cart. The reply is the number of items.
 //	type AddItem struct{ Item string }
@@ -40,8 +40,8 @@
 //
 //	func init() { banyan.RegisterCall[AddItem]("%cart_add") }
 //
-// With [place.Transactional], each message is a transaction, called a turn. The new state and the jobs that the handler
-// has added commit before the reply is sent, and an error rolls them back.
+// Each message is a transaction, called a turn. The new state and the jobs that the handler has added
+// commit before the reply is sent, and an error rolls them back.
 //
 // Register every message that is sent between nodes, with [banyan.RegisterCall] or [banyan.RegisterCast], under a name
 // that never changes. A single node works without that, but a cluster does not. If the name begins with "%", the

@@ -16,7 +16,7 @@ type Show struct{ Sold int }
 
 func NewShow(context.Context, *banyan.Self) (*Show, error) { return &Show{}, nil }
 
-var shows = place.Entities("show", NewShow, place.Transactional())
+var shows = place.Entities("show", NewShow)
 
 var ErrSoldOut = service.Error("sold_out", http.StatusConflict, "the show is sold out")
 

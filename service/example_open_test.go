@@ -29,8 +29,7 @@ func (m Put) Call(b *Basket, _ *banyan.Self) (int, error) {
 
 func init() { banyan.RegisterCall[Put]("%basket_put") }
 
-var baskets = place.Entities("basket", func(context.Context, *banyan.Self) (*Basket, error) { return &Basket{}, nil },
-	place.Transactional())
+var baskets = place.Entities("basket", func(context.Context, *banyan.Self) (*Basket, error) { return &Basket{}, nil })
 
 func ownRoutes(node *service.Embedded) http.Handler {
 	mux := http.NewServeMux()

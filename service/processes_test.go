@@ -21,7 +21,7 @@ import (
 func TestErlangProcessesRestart(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	carts := place.Entities("cart", newCart, place.Shards(1))
+	carts := place.Entities("cart", newCart, place.Unsaved(), place.Shards(1))
 	s, err := Open(t.Context(), "shop", alone(t, "-erlang", "visible"), carts)
 	if err != nil {
 		t.Fatal(err)

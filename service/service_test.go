@@ -224,7 +224,7 @@ func TestBefore(t *testing.T) {
 			}
 			close(placed)
 			return &cart{}, nil
-		}))
+		}, place.Unsaved()))
 	if err == nil || !strings.Contains(err.Error(), `"printers" ended`) {
 		t.Error(err)
 	}

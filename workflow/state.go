@@ -27,7 +27,7 @@ var topLevel = place.IndexBy("top_level",
 	place.Asc(func(s *state) Status { return s.Status }),
 	place.Desc(func(s *state) int64 { return s.Started }))
 
-var runs = place.Entities("banyan_workflow", newState, place.Transactional(), place.Idle(2*time.Second), byStatus, topLevel)
+var runs = place.Entities("banyan_workflow", newState, place.Idle(2*time.Second), byStatus, topLevel)
 
 func newState(context.Context, *banyan.Self) (*state, error) { return &state{}, nil }
 

@@ -38,7 +38,7 @@ func TestEntityCommands(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	clocks := place.Entities("clock", func(context.Context, *banyan.Self) (*clock, error) { return &clock{}, nil }, place.Shards(3))
+	clocks := place.Entities("clock", func(context.Context, *banyan.Self) (*clock, error) { return &clock{}, nil }, place.Unsaved(), place.Shards(3))
 	p, err := place.Start(ctx, k.c["a@127.0.0.1"], d, clocks)
 	if err != nil {
 		t.Fatal(err)

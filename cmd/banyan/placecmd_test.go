@@ -39,7 +39,7 @@ func TestPlaceList(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer d.Close()
-	only := place.Singleton("clock", func(context.Context, *banyan.Self) (*clock, error) { return &clock{}, nil })
+	only := place.Singleton("clock", func(context.Context, *banyan.Self) (*clock, error) { return &clock{}, nil }, place.Unsaved())
 	tree := place.Tree("hall", supervisor.OneForOne, place.Child(supervisor.Worker("clock", func(context.Context, *banyan.Self) (*clock, error) {
 		return &clock{}, nil
 	}), place.Count(2)))

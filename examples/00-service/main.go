@@ -26,7 +26,7 @@ func (m Buy) Call(s *Show, _ *banyan.Self) (int, error) { // one at a time for e
 
 func newShow(context.Context, *banyan.Self) (*Show, error) { return &Show{}, nil }
 
-var shows = place.Entities("show", newShow, place.Transactional())
+var shows = place.Entities("show", newShow)
 
 func init() { banyan.RegisterCall[Buy]("%buy") } // every message needs a name; "%" lets it gain fields later
 

@@ -27,7 +27,7 @@ type Cart struct {
 var (
 	history = place.Log[AddItem]("history")
 	bySize  = place.IndexBy("size", place.Desc(func(c *Cart) int { return c.Size }))
-	carts   = place.Entities("cart", newCart, place.Transactional(), place.Shards(12), history, bySize)
+	carts   = place.Entities("cart", newCart, place.Shards(12), history, bySize)
 )
 
 func newCart(context.Context, *banyan.Self) (*Cart, error) {

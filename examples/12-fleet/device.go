@@ -12,7 +12,7 @@ import (
 )
 
 // devices has a process for each device that somebody asks for. One that nobody asks for sleeps.
-var devices = place.Entities("device", newDevice, place.Transactional(), place.Idle(2*time.Minute))
+var devices = place.Entities("device", newDevice, place.Idle(2*time.Minute))
 
 // Device is what is known of one device. Its exported fields are saved whenever a message has changed them.
 type Device struct {
@@ -90,7 +90,7 @@ func init() {
 }
 
 // leader counts seconds for the whole fleet. The cluster has one.
-var leader = place.Singleton("leader", newLeader, place.Transactional())
+var leader = place.Singleton("leader", newLeader)
 
 // Leader is its state.
 type Leader struct{ Ticks int }

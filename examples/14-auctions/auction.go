@@ -13,7 +13,7 @@ import (
 )
 
 // auctions has a process for each item. What was answered is saved; one that nobody asks for sleeps.
-var auctions = place.Entities("auction", newAuction, place.Transactional(), place.Idle(time.Minute))
+var auctions = place.Entities("auction", newAuction, place.Idle(time.Minute))
 
 // Auction is one item for sale. Its exported fields are saved whenever a message has changed them.
 type Auction struct {

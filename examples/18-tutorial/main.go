@@ -11,7 +11,7 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-var carts = place.Entities("cart", newCart, place.Transactional(), place.Idle(2*time.Minute), orders)
+var carts = place.Entities("cart", newCart, place.Idle(2*time.Minute), orders)
 
 var parts = []any{carts, products, receipts, service.Provide(newMailer), service.HTTP(routes)}
 

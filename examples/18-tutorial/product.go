@@ -14,7 +14,7 @@ type Product struct{ Sold int }
 
 func newProduct(context.Context, *banyan.Self) (*Product, error) { return &Product{}, nil }
 
-var products = place.Entities("product", newProduct, place.Transactional())
+var products = place.Entities("product", newProduct)
 
 // Sell records a sale.
 type Sell struct{ Count int }

@@ -47,7 +47,7 @@ const (
 
 var (
 	history = place.Log[Message]("history", place.Keep(90*24*time.Hour))
-	rooms   = place.Entities("room", newRoom, place.Transactional(), history)
+	rooms   = place.Entities("room", newRoom, history)
 
 	mentioned = regexp.MustCompile(`@([a-z0-9_]+)`)
 

@@ -26,7 +26,7 @@ const (
 	maxMentions = 20
 )
 
-var users = place.Entities("user", newUser, place.Transactional())
+var users = place.Entities("user", newUser)
 
 func newUser(context.Context, *banyan.Self) (*User, error) { return &User{}, nil }
 

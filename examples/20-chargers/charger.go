@@ -36,7 +36,7 @@ type Charger struct {
 
 var chargers = place.Entities("charger", func(context.Context, *banyan.Self) (*Charger, error) {
 	return &Charger{Machine: statem.In(Idle)}, nil
-}, place.Transactional(), place.Shards(32))
+}, place.Shards(32))
 
 // Start begins to charge.
 type Start struct{}

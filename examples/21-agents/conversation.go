@@ -50,7 +50,7 @@ var (
 
 	conversations = place.Entities("conversation", func(context.Context, *banyan.Self) (*Conversation, error) {
 		return &Conversation{}, nil
-	}, place.Transactional(), live, transcript)
+	}, live, transcript)
 )
 
 var (

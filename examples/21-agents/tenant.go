@@ -28,7 +28,7 @@ type Tenant struct {
 
 var tenants = place.Entities("tenant", func(context.Context, *banyan.Self) (*Tenant, error) {
 	return &Tenant{Budget: freeTokens, Holds: map[string]int{}}, nil
-}, place.Transactional())
+})
 
 var (
 	errOverBudget = service.Error("agents_over_budget", http.StatusPaymentRequired, "the budget is used up: raise it")

@@ -33,7 +33,7 @@ func newWallet(context.Context, *banyan.Self) (*wallet, error) { return &wallet{
 var (
 	byLength = place.Index("length", func(w *wallet) (int, bool) { return len(w.Note), true })
 	wallets  = place.Entities("wallet", newWallet, place.Transactional(), place.Shards(4), byLength)
-	unsaved  = place.Entities("session", newWallet, place.Shards(2))
+	unsaved  = place.Entities("session", newWallet, place.Unsaved(), place.Shards(2))
 
 	mailWorks atomic.Bool
 	mailed    atomic.Int32

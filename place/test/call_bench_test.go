@@ -29,7 +29,7 @@ func BenchmarkCall(b *testing.B) {
 		place.Child(supervisor.Worker("till", start), place.Count(2), place.Spread(route.Node)))}
 	tree := placed[0].(*place.Supervisor)
 	for _, n := range names {
-		single[n] = place.Singleton("on "+string(n), start, place.Prefer(n))
+		single[n] = place.Singleton("on "+string(n), start, place.Unsaved(), place.Prefer(n))
 		placed = append(placed, single[n])
 	}
 	ctxs := map[banyan.Atom]context.Context{}

@@ -17,7 +17,7 @@ import (
 
 func TestDifferentShardsAreRefused(t *testing.T) {
 	needs.Time(t)
-	for _, saving := range [][]place.Option{nil, {place.Transactional()}, {place.Saved(newCabinet())}} {
+	for _, saving := range [][]place.Option{{place.Unsaved()}, nil, {place.Saved(newCabinet())}} {
 		declare := func(shards int) place.Placed {
 			return place.Entities("purse", newPurse, append(saving, place.Shards(shards))...)
 		}
@@ -36,7 +36,7 @@ func TestUselessOptionsAreLogged(t *testing.T) {
 	log := &logText{}
 	placed := place.Bundle(
 		place.Entities("fine", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Minute), place.ExpireAfter(time.Hour)),
-		place.Entities("kind", newPurse, place.Shards(1), place.Prefer("n0@sim"), place.ExpireAfter(time.Hour)),
+		place.Entities("kind", newPurse, place.Unsaved(), place.Shards(1), place.Prefer("n0@sim"), place.ExpireAfter(time.Hour)),
 		place.Singleton("single", newPurse, place.Saved(), place.SavedOnMove(), place.Idle(time.Minute), place.Takeover()),
 		place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("child", newPurse), place.Spread(route.Node), place.Near("absent"))))
 	withShop(t, 3, func(s *shop) {
@@ -80,12 +80,12 @@ func TestDrainAfterDeclarationsShrink(t *testing.T) {
 				t.Errorf("child %d: %+v, %v", i, v, err)
 			}
 		}
-	}, tree(6), dropped, place.Singleton("single", newPurse))
+	}, tree(6), dropped, place.Singleton("single", newPurse, place.Unsaved()))
 }
 
 func TestMemberWithoutKindDoesNotStopBalancing(t *testing.T) {
 	needs.Time(t)
-	purses := place.Entities("purse", newPurse, place.Shards(12))
+	purses := place.Entities("purse", newPurse, place.Unsaved(), place.Shards(12))
 	withShop(t, 3, func(s *shop) {
 		s.redeclareOn("n0@sim", purses)
 		pass(10 * time.Second)

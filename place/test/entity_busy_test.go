@@ -87,10 +87,10 @@ func TestEntitiesBlockTogetherOnBusyNode(t *testing.T) {
 	var load busyLoad
 	crunchers := place.Entities("cruncher", func(context.Context, *banyan.Self) (*cruncher, error) {
 		return &cruncher{&load}, nil
-	})
+	}, place.Unsaved())
 	fetchers := place.Entities("fetcher", func(context.Context, *banyan.Self) (*fetcher, error) {
 		return &fetcher{&load}, nil
-	})
+	}, place.Unsaved())
 	ctx := startRealNode(t, crunchers, fetchers)
 	defer load.stop.Store(true)
 	for key := range each {

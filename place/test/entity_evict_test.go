@@ -32,8 +32,8 @@ func (s *shop) exhaustMemory(explicit bool) {
 
 func TestEvictionKeepsUnsavedStates(t *testing.T) {
 	store := newCabinet()
-	plain := place.Entities("plain", newPurse, place.Shards(1))
-	idle := place.Entities("idle", newPurse, place.Shards(1), place.Idle(time.Hour))
+	plain := place.Entities("plain", newPurse, place.Unsaved(), place.Shards(1))
+	idle := place.Entities("idle", newPurse, place.Unsaved(), place.Shards(1), place.Idle(time.Hour))
 	large := place.Entities("large", newPurse, place.Shards(1), place.SavedOnMove())
 	failing := place.Entities("failing", newPurse, place.Shards(1), place.SavedOnMove(store))
 	lazy := place.Entities("lazy", newPurse, place.Shards(1), place.SavedEvery(time.Hour))

@@ -18,7 +18,7 @@ import (
 func TestEntitiesSleepWhenMemoryIsShort(t *testing.T) {
 	needs.Time(t)
 	carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(3))
-	stay := place.Entities("stay", newCart, place.Shards(3)) // nothing is saved: they would lose what they have
+	stay := place.Entities("stay", newCart, place.Unsaved(), place.Shards(3)) // nothing is saved: they would lose what they have
 	withShop(t, 3, func(s *shop) {
 		const many = 90 // megabytes
 		for i := range many {

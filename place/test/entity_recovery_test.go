@@ -330,7 +330,7 @@ func TestReminderPutOff(t *testing.T) {
 // An entity that does not end when it is to sleep is killed, and its key goes on.
 func TestEntityThatDoesNotEnd(t *testing.T) {
 	needs.Time(t)
-	carts := place.Entities("cart", newCart, place.Shards(1), place.Idle(5*time.Second))
+	carts := place.Entities("cart", newCart, place.Unsaved(), place.Shards(1), place.Idle(5*time.Second))
 	withShop(t, 3, func(s *shop) {
 		s.add("n0@sim", carts, "stuck", 1)
 		pass(15 * time.Second)

@@ -200,7 +200,7 @@ func TestEntitiesSleep(t *testing.T) {
 
 // What does not start, or takes long, holds up nobody else.
 func TestEntityThatDoesNotStart(t *testing.T) {
-	carts := place.Entities("cart", newCart, place.Shards(1))
+	carts := place.Entities("cart", newCart, place.Unsaved(), place.Shards(1))
 	withShop(t, 3, func(s *shop) {
 		ctx := s.ctx("n0@sim")
 		go func() { _, _ = banyan.Call(ctx, carts.Of("slow"), addItems{1}, banyan.Timeout(time.Second)) }()

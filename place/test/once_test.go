@@ -270,12 +270,12 @@ func TestOnceRepeatsAfterTemporaryError(t *testing.T) {
 }
 
 func TestOnceIsNeverIgnored(t *testing.T) {
-	unsaved := place.Entities("unsaved", zeroState[fund], place.Shards(1))
+	unsaved := place.Entities("unsaved", zeroState[fund], place.Unsaved(), place.Shards(1))
 	outside := place.Entities("outside", zeroState[fund], place.Transactional(&memory{}), place.Shards(1))
 	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
 		plain, err := banyan.SpawnState(c.Service(0).Node, &fund{})
 		must(t, err)
-		for want, to := range map[string]banyan.Dest[*fund]{"declared with place.Transactional": unsaved.Of("a"),
+		for want, to := range map[string]banyan.Dest[*fund]{"declared without place.Unsaved": unsaved.Of("a"),
 			"not in a place.Store": outside.Of("a"), "needs an entity or a singleton": plain} {
 			_, err := banyan.Call(c.On(0), to, deposit{Cents: 1}, place.Once("a"))
 			expectError(t, err, want)

@@ -143,7 +143,7 @@ func child(args []string) error {
 		fmt.Println("here")
 		banyan.CastAfter[*crier](self, 0, cry{})
 		return &crier{place.Token(self).Value()}, nil
-	}))
+	}, place.Unsaved()))
 	if err != nil {
 		return err
 	}

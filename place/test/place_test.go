@@ -134,7 +134,7 @@ func TestSingletonsAreSpread(t *testing.T) {
 	var tills []*place.Single[*till]
 	var placed []place.Placed
 	for i := range 12 {
-		s := place.Singleton(fmt.Sprint("till", i), newTill)
+		s := place.Singleton(fmt.Sprint("till", i), newTill, place.Unsaved())
 		tills, placed = append(tills, s), append(placed, s)
 	}
 	withShop(t, 3, func(s *shop) {
@@ -158,7 +158,7 @@ func TestSingletonsAreSpread(t *testing.T) {
 // TestCallToNowhere: what cannot be reached is said at the deadline, as an error that is safe to answer by asking
 // again.
 func TestCallToNowhere(t *testing.T) {
-	other := place.Singleton("other", newTill)
+	other := place.Singleton("other", newTill, place.Unsaved())
 	withShop(t, 3, func(s *shop) {
 		if _, err := s.pay("n0@sim", other, 1); !errors.Is(err, place.ErrNotStarted) {
 			t.Errorf("one that was not declared: %v", err)

@@ -47,7 +47,7 @@ func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
 			"has Snapshot but no Restore":                  build[writeOnly](),
 			"which Snapshot cannot save":                   build[snapshotOfMap](),
 			"field Seen[key]: a key with a *int":           build[byPointer](),
-			"field Orders: a place.Map needs place.Trans":  buildAs[ledger](place.SavedEvery(time.Second)),
+			"field Orders: a place.Map does not work with": buildAs[ledger](place.SavedEvery(time.Second)),
 			"field Orders: a place.Map needs the database": buildAs[ledger](place.Transactional(&memory{})),
 			"still has Cents":                              build[ledger](place.Drop("Cents")),
 			`reminder "%bad_alarm" (place_test.badAlarm) cannot be saved: field Until.hours`: build[alarmed](),

@@ -294,7 +294,7 @@ func TestStuckConstructor(t *testing.T) {
 			begun <- struct{}{}
 			<-ctx.Done()
 			return nil, ctx.Err()
-		})
+		}, place.Unsaved())
 		s.redeclareOn(three[0], stuck)
 		<-begun
 		began := time.Now()
@@ -320,7 +320,7 @@ func TestFailingConstructor(t *testing.T) {
 			return nil, errors.New("not here")
 		}
 		return &till{where: node}, nil
-	}, place.Prefer("n0@sim", "n1@sim"))
+	}, place.Unsaved(), place.Prefer("n0@sim", "n1@sim"))
 	withShop(t, 3, func(s *shop) {
 		pass(30 * time.Second)
 		if r, err := s.pay("n0@sim", picky, 1); err != nil || r.Where != "n2@sim" {
@@ -351,14 +351,14 @@ func (look) Call(_ *mirror, self *banyan.Self) (int, error) {
 var narcissus *place.Single[*mirror]
 
 func init() {
-	narcissus = place.Singleton("narcissus", func(context.Context, *banyan.Self) (*mirror, error) { return &mirror{}, nil })
+	narcissus = place.Singleton("narcissus", func(context.Context, *banyan.Self) (*mirror, error) { return &mirror{}, nil }, place.Unsaved())
 }
 
 // TestNobodyThere: without a deadline a message whose process cannot be reached is given up after five seconds, calls
 // and casts alike. The cast goes to one that no node may run: any start would take it into its mailbox.
 func TestNobodyThere(t *testing.T) {
-	never := place.Singleton("never", func(context.Context, *banyan.Self) (*till, error) { return nil, errors.New("not today") })
-	nowhere := place.Singleton("nowhere", newTill, place.Role("of no node"))
+	never := place.Singleton("never", func(context.Context, *banyan.Self) (*till, error) { return nil, errors.New("not today") }, place.Unsaved())
+	nowhere := place.Singleton("nowhere", newTill, place.Unsaved(), place.Role("of no node"))
 	withSingle(t, func(s *single) {
 		began := time.Now()
 		_, err := banyan.Call(s.ctx, never, pay{1, 1}) // while its starts fail
@@ -386,7 +386,7 @@ func TestMessagesDuringAStart(t *testing.T) {
 		slow := place.Singleton("slow", func(context.Context, *banyan.Self) (*inbox, error) {
 			began <- struct{}{}
 			return &inbox{}, <-outcome
-		})
+		}, place.Unsaved())
 		s.redeclareOn(three[0], slow)
 		cast := func(m letter) {
 			t.Helper()

@@ -82,7 +82,7 @@ func TestClientHasKeysCastsAndClearErrors(t *testing.T) {
 		if cents := b.visit(t, ctx, "ann", visit{}); cents != 7 {
 			t.Errorf("after a cast: %d", cents)
 		}
-		_, err := banyan.Call(ctx, place.Entities("patorn", newPatron).Of("ann"), visit{})
+		_, err := banyan.Call(ctx, place.Entities("patorn", newPatron, place.Unsaved()).Of("ann"), visit{})
 		if !errors.Is(err, banyan.ErrNotDelivered) || !strings.Contains(err.Error(), `declares ["patron"]`) {
 			t.Errorf("an unknown kind: %v", err)
 		}

@@ -79,7 +79,7 @@ func runParking(t *testing.T, offsets []time.Duration, f func(*parking)) {
 	p := &parking{t: t, nodes: len(offsets), offsets: &wallclock.Offsets{}}
 	p.meters = place.Entities("meter", p.newMeter, place.Transactional(), place.Shards(6), place.ExpireAfter(meterLife),
 		place.KeepReceipts(meterLife), place.Idle(2*time.Second))
-	p.warden = place.Singleton("warden", p.newMeter, place.Prefer(banyan.Atom(fmt.Sprintf("n%d@sim", p.nodes-1))))
+	p.warden = place.Singleton("warden", p.newMeter, place.Unsaved(), place.Prefer(banyan.Atom(fmt.Sprintf("n%d@sim", p.nodes-1))))
 	meterKind.Store(p.meters)
 	p.set(offsets...)
 	servicetest.RunService(t, p.nodes, func(c *servicetest.Cluster) {

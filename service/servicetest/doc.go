@@ -97,8 +97,8 @@
 //
 // A build is a set of declarations. Two builds of a kind are two state types that are declared with the same name:
 //
-//	oldCarts := place.Entities("cart", v1.NewCart, place.Transactional())
-//	newCarts := place.Entities("cart", NewCart, place.Transactional())
+//	oldCarts := place.Entities("cart", v1.NewCart)
+//	newCarts := place.Entities("cart", NewCart)
 //
 // [Cluster.Update] restarts one node with another build and keeps its data. It returns the error if the build is
 // refused. [Cluster.Move] chooses the node, and so the build, that runs a key; [Cluster.Where] reports it.

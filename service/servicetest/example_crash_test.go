@@ -28,7 +28,7 @@ func init() { banyan.RegisterCall[Deposit]("%savings_deposit") }
 
 var savings = place.Entities("savings", func(context.Context, *banyan.Self) (*Savings, error) {
 	return &Savings{}, nil
-}, place.Transactional())
+})
 
 // testDepositAppliesOnce checks that a client can retry a deposit after any crash.
 // Without place.Once it fails: if the caller crashes after the commit, the retry doubles the deposit.

@@ -26,7 +26,7 @@ func init() { banyan.RegisterCall[Vote]("%poll_vote") }
 
 var polls = place.Entities("poll", func(context.Context, *banyan.Self) (*Poll, error) {
 	return &Poll{}, nil
-}, place.Transactional())
+})
 
 // testVotesSurviveFailover kills the node of an entity between two calls.
 func testVotesSurviveFailover(t *testing.T) {

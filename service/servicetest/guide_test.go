@@ -18,7 +18,7 @@ type Purse struct{ Cents int }
 
 func newPurse(context.Context, *banyan.Self) (*Purse, error) { return &Purse{Cents: 100}, nil }
 
-var purses = place.Entities("purse", newPurse, place.Transactional())
+var purses = place.Entities("purse", newPurse)
 
 type Give struct {
 	To    string

@@ -177,7 +177,7 @@ func (p *oddPrice) UnmarshalText(text []byte) (err error) {
 	return err
 }
 
-var priceLogs = place.Entities("prices", func(context.Context, *banyan.Self) (*priceLog, error) { return &priceLog{}, nil }, place.Shards(6))
+var priceLogs = place.Entities("prices", func(context.Context, *banyan.Self) (*priceLog, error) { return &priceLog{}, nil }, place.Unsaved(), place.Shards(6))
 
 func (f forward) Call(m *meter, self *banyan.Self) (bool, error) {
 	m.Ticks++

@@ -220,8 +220,8 @@ func TestInvalidIndexIsRefusedAtStart(t *testing.T) {
 		for want, opts := range map[string][]place.Option{
 			"another index of that name": {place.Transactional(), place.Index("a", of), place.Index("a", of)},
 			"invalid name":               {place.Transactional(), place.Index("", of)},
-			"needs place.Transactional":  {place.SavedOnMove(), place.Index("a", of)},
-			"is not saved":               {place.Index("a", of)},
+			"with place.SavedOnMove":     {place.SavedOnMove(), place.Index("a", of)},
+			"is not saved":               {place.Unsaved(), place.Index("a", of)},
 			"but the state is":           {place.Transactional(), place.Index("a", func(*card) (int, bool) { return 0, true })},
 		} {
 			if err := c.Update(0, place.Entities("other", newPatron, opts...)); err == nil || !strings.Contains(err.Error(), want) {

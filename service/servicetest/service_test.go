@@ -61,7 +61,7 @@ func echo(*service.Service) http.Handler {
 
 func TestDependenciesAndRequests(t *testing.T) {
 	needs.Time(t)
-	quoters := place.Entities("quoter", newQuoter, place.Shards(4))
+	quoters := place.Entities("quoter", newQuoter, place.Unsaved(), place.Shards(4))
 	parts := []any{quoters, service.HTTP(echo), service.With(banyan.WithMaxProcesses(5000)),
 		service.Provide(func(context.Context, *service.Service) (Rates, error) { return nil, errors.New("not replaced") })}
 	fake := service.Provide(func(_ context.Context, s *service.Service) (Rates, error) {
@@ -162,7 +162,7 @@ func TestOptionsRunInOrder(t *testing.T) {
 			})
 		}),
 		service.Start(func(ctx context.Context, _ *service.Service) error { life = ctx; j.add("start"); return nil }),
-		place.Singleton("single", startJournaled("singleton")),
+		place.Singleton("single", startJournaled("singleton"), place.Unsaved()),
 		service.Provide(func(context.Context, *service.Service) (*journal, error) { j.add("provide"); return j, nil }),
 		service.Before(func(ctx context.Context, s *service.Service) (service.Running, error) {
 			service.Use[*journal](ctx).add("before")

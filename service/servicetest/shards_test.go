@@ -45,8 +45,8 @@ func wantItems(t *testing.T, ctx context.Context, carts *place.Kind[*oldCart], a
 func TestFewShardsAppliesToEveryKind(t *testing.T) {
 	placed := []place.Placed{
 		place.Entities("default", startOldCart, place.Saved()),
-		place.Entities("two", startOldCart, place.Shards(2)),
-		place.Entities("fifty", startOldCart, place.Shards(50)),
+		place.Entities("two", startOldCart, place.Unsaved(), place.Shards(2)),
+		place.Entities("fifty", startOldCart, place.Unsaved(), place.Shards(50)),
 		registry.New[*oldCart]("socket"),
 		workflow.Define("nothing", func(*workflow.Run, int) (int, error) { return 0, nil }),
 	}
@@ -154,7 +154,7 @@ func TestRehearseWithFewShards(t *testing.T) {
 	servicetest.Rehearse(t, backup, 61*time.Second, func(c *servicetest.Cluster) {
 		wantItems(t, c.On(0), carts, 0, 1)
 		wantShards(t, c, map[string]int{"cart": 32, "new": 8}, 0, 1, 2)
-	}, []any{carts, place.Entities("new", startOldCart), servicetest.FewShards()})
+	}, []any{carts, place.Entities("new", startOldCart, place.Unsaved()), servicetest.FewShards()})
 }
 
 func TestEveryDeployWithFewShards(t *testing.T) {

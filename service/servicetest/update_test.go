@@ -141,8 +141,8 @@ func startNewCart(context.Context, *banyan.Self) (*newCart, error) { return &new
 // TestCanary is the example in docs/testing.md.
 func TestCanary(t *testing.T) {
 	needs.Time(t)
-	oldCarts := place.Entities("cart", startOldCart, place.Transactional())
-	newCarts := place.Entities("cart", startNewCart, place.Transactional())
+	oldCarts := place.Entities("cart", startOldCart)
+	newCarts := place.Entities("cart", startNewCart)
 
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		if _, err := banyan.Call(c.On(0), oldCarts.Of("user-42"), oldAdd{1}); err != nil {

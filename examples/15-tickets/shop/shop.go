@@ -13,8 +13,8 @@ import (
 )
 
 var (
-	events  = place.Entities("event", newEvent, place.Transactional(), place.Shards(64), place.Idle(5*time.Minute))
-	wallets = place.Entities("wallet", newWallet, place.Transactional(), place.Shards(64), place.Idle(5*time.Minute))
+	events  = place.Entities("event", newEvent, place.Shards(64), place.Idle(5*time.Minute))
+	wallets = place.Entities("wallet", newWallet, place.Shards(64), place.Idle(5*time.Minute))
 )
 
 // Event sells numbered seats at one price. A seat is free, held or sold. Its JSON is what clients see.

@@ -27,9 +27,9 @@ var (
 		place.Asc(func(a *Account) string { return a.Status }),
 		place.Desc((*Account).due))
 
-	accounts = place.Entities("account", empty[Account], place.Transactional(), place.Idle(time.Minute),
+	accounts = place.Entities("account", empty[Account], place.Idle(time.Minute),
 		byEmail, bySlug, byDue, history)
-	revenue = place.Entities("revenue", empty[Revenue], place.Transactional(), place.Shards(1))
+	revenue = place.Entities("revenue", empty[Revenue], place.Shards(1))
 )
 
 var nightly = place.Cron("export", "0 2 * * *", func(ctx context.Context, at time.Time) error {

@@ -431,7 +431,7 @@ func TestRepeatedForcedSetErasesNothing(t *testing.T) {
 }
 
 func TestTurnIDsDiffer(t *testing.T) {
-	plain := place.Entities("plain", zero[Order], place.Shards(1))
+	plain := place.Entities("plain", zero[Order], place.Unsaved(), place.Shards(1))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		seen := map[string]bool{"": true}
 		m := handle(t, "id", func(_ *Order, self *banyan.Self) error {

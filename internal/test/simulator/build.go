@@ -269,7 +269,7 @@ func (w *world) declarePlain(b *build) {
 	declareKind(cache, place.SavedEvery(cachePeriod.std()))
 	declareKind(draft, place.SavedOnMove())
 	declareKind(vault, place.Transactional(w.store))
-	declareKind(relay)
+	declareKind(relay, place.Unsaved())
 
 	newGate := func(ctx context.Context, self *banyan.Self) (*Gate, error) {
 		return &Gate{Machine: statem.In(0)}, nodeOf(self).construct(ctx, self)

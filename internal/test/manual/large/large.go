@@ -20,7 +20,7 @@ type Bucket struct{ Last string } // the cursor of the last chunk
 
 var (
 	chunks  = place.Log[[]byte]("chunks")
-	buckets = place.Entities("bucket", newBucket, place.Transactional(), chunks)
+	buckets = place.Entities("bucket", newBucket, chunks)
 )
 
 func newBucket(context.Context, *banyan.Self) (*Bucket, error) { return &Bucket{}, nil }

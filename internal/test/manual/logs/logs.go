@@ -27,7 +27,7 @@ type Warehouse interface {
 func NewAccount(context.Context, *banyan.Self) (*Account, error) { return &Account{}, nil }
 
 var history = place.Log[Entry]("history", place.Keep(90*24*time.Hour))
-var accounts = place.Entities("account", NewAccount, place.Transactional(), history)
+var accounts = place.Entities("account", NewAccount, history)
 
 func Append(self *banyan.Self) error {
 	err := history.Append(self, Entry{"opened"}) // commits with the turn

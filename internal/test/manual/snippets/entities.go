@@ -11,7 +11,7 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-var wallets = place.Entities("wallet", NewWallet, place.Transactional(), place.Idle(2*time.Minute))
+var wallets = place.Entities("wallet", NewWallet, place.Idle(2*time.Minute))
 
 type Wallet struct{ Cents int64 } // exported fields are saved
 

@@ -31,7 +31,7 @@ type Offset struct{}
 func (Offset) Call(*Reader, *banyan.Self) (int, error) { return 0, nil }
 
 func Singleton(ctx context.Context) (int, error) {
-	var scheduler = place.Singleton("scheduler", NewScheduler, place.Transactional())
+	var scheduler = place.Singleton("scheduler", NewScheduler)
 
 	n, err := banyan.Call(ctx, scheduler, Next{}) // from any node; Next must be registered
 	return n, err

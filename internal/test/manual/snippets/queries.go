@@ -26,7 +26,7 @@ func Keys(ctx context.Context) error {
 
 func Index(ctx context.Context) error {
 	var inDebt = place.Index("debt", func(w *Wallet) (int64, bool) { return w.Cents, w.Cents < 0 })
-	var wallets = place.Entities("wallet", NewWallet, place.Transactional(), inDebt)
+	var wallets = place.Entities("wallet", NewWallet, inDebt)
 
 	for hit, err := range inDebt.Range(ctx, math.MinInt64, 0) { // from, and up to but not including
 		if err != nil {

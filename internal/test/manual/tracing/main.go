@@ -18,7 +18,7 @@ type Cart struct {
 
 func NewCart(context.Context, *banyan.Self) (*Cart, error) { return &Cart{}, nil }
 
-var carts = place.Entities("cart", NewCart, place.Transactional())
+var carts = place.Entities("cart", NewCart)
 
 type AddItem struct{ Item string }
 

@@ -22,7 +22,7 @@ import (
 )
 
 // Coordinator runs the job, on one node at a time.
-var Coordinator = place.Singleton("coordinator", newCoordinator)
+var Coordinator = place.Singleton("coordinator", newCoordinator, place.Unsaved())
 
 const (
 	maxAttempts = 20 // of one coordinator
