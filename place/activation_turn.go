@@ -164,7 +164,6 @@ func (a *activation) beginTurn(m turn.Message) error {
 	if !m.Continues {
 		a.readOnly, a.message = m.ReadOnly, m.Type
 	}
-	a.watchUnsaved()
 	if a.readOnly && a.tenure.p.strict != nil && a.saved != nil {
 		a.work().before, _ = a.saved.fingerprint() // a state that cannot be encoded is not checked
 	}
@@ -198,7 +197,6 @@ func (a *activation) End(o turn.Outcome) error {
 
 func (a *activation) endTurn(o turn.Outcome) (err error) {
 	a.work().checkReadOnly()
-	a.checkUnsaved()
 	o.Crash = failure.Usable(o.Crash)
 	if cause := cmp.Or(o.Crash, o.Err); cause != nil {
 		a.work().turnFailed(cause)

@@ -96,7 +96,7 @@ func (c *checker) declaration(d *declaration, name string, processes []string) e
 			refuse(wrongShards(d, recorded[len(recorded)-1]))
 		}
 	}
-	f, err := newFormat(d, name, entities, c.db, slog.New(findingHandler{warn}), warn)
+	f, err := newFormat(d, name, entities, c.db, slog.New(findingHandler{warn}))
 	if err != nil {
 		refuse(err)
 		return nil

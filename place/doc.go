@@ -196,7 +196,8 @@
 // of these options accepts a [Store] to use instead of the database. With [Unsaved], which is the default for the
 // children of a tree, nothing is saved, and each start begins with the constructor's result.
 //
-// The saved state consists of the exported fields, or of the result of a Snapshot method; see [Snapshotter]. At a
+// The saved state consists of the exported fields, or of the result of a Snapshot method; see [Snapshotter].
+// [Start] refuses an unexported field, unless it is a function, a channel or a lock, or is tagged `place:"-"`. At a
 // start the constructor runs first, and then the fields are set or Restore is called. If the stored state cannot be
 // read, the start fails and the stored state is left unchanged. A turn that panics or is interrupted is never
 // saved. Use a [Map] to store a large collection element by element.

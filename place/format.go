@@ -29,25 +29,24 @@ type format struct {
 
 	// state is nil if the constructor returns an interface. Each type in it is then checked when it first occurs.
 	state     *storedType
-	reminders map[*reminderType]*storedType // lacks those that are stored as Erlang terms
+	reminders map[*reminderType]*storedType
 	logs      map[*logType]*storedType
 	dynamic   sync.Map // reflect.Type to *storedType
 
 	warnedLossy atomic.Bool
 	warnedSize  atomic.Int64 // the largest size that was reported
 	gaps        sync.Map     // codec.Gap: those that have been judged harmless, or reported
-	unsaved     unsavedWatch
 }
 
 // newFormat checks the types of a declaration that is saved. name is its full name.
-func newFormat(d *declaration, name string, entities bool, db *store.DB, log *slog.Logger, warn func(error)) (*format, error) {
+func newFormat(d *declaration, name string, entities bool, db *store.DB, log *slog.Logger) (*format, error) {
 	f := &format{d: d, name: name, owner: store.SchemaOwner(name, entities), db: db, log: log}
 	var err error
 	if d.state != nil && d.state.Kind() != reflect.Interface {
-		f.state, err = d.checkState(d.state, store.SchemaKey{Owner: f.owner, Part: "state"}, warn)
+		f.state, err = d.checkState(d.state, store.SchemaKey{Owner: f.owner, Part: "state"})
 	}
 	if err == nil && entities && d.saving.gated() {
-		f.reminders, err = d.checkReminders(f.owner, warn)
+		f.reminders, err = d.checkReminders(f.owner)
 	}
 	if err == nil && entities {
 		f.logs, err = d.checkLogs(f.owner)
@@ -60,7 +59,7 @@ func (p *Placer) addFormat(ctx context.Context, d *declaration, name string, ent
 	if err := d.checkSaving(); err != nil || d.saving == unsaved {
 		return nil, err
 	}
-	f, err := newFormat(d, name, entities, p.store, logqueue.Of(p.node), warnLossy(logqueue.Of(p.node), name))
+	f, err := newFormat(d, name, entities, p.store, logqueue.Of(p.node))
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +134,7 @@ func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
 	if s, ok := f.dynamic.Load(t); ok {
 		return s.(*storedType), nil
 	}
-	s, err := f.d.checkState(t, store.SchemaKey{Owner: f.owner, Part: "state " + t.String()}, f.reportLossy)
+	s, err := f.d.checkState(t, store.SchemaKey{Owner: f.owner, Part: "state " + t.String()})
 	if err == nil {
 		err = wait(func(ctx context.Context) error { return f.db.RecordSchemas(ctx, []store.Build{s.build(f.name)}) })
 	}
@@ -148,7 +147,7 @@ func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
 
 func (f *format) reportLossy(err error) {
 	if !f.warnedLossy.Swap(true) {
-		warnLossy(f.log, f.name)(err)
+		f.log.Warn("saved state does not read back equal", "name", f.name, "error", err)
 	}
 }
 

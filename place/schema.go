@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"reflect"
 	"slices"
 	"strings"
@@ -46,9 +45,8 @@ type storedType struct {
 var errRestoreNotCalled = errors.New("its Restore method would not be called before fields are dropped: declare it as " +
 	"Restore(version int, data []byte) error, or give it another name")
 
-// checkState returns what a declaration stores of a state of type t, or why it cannot be saved. Whatever an earlier
-// release accepted but does not read back equal is refused for Transactional, and otherwise passed to warn.
-func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(error)) (s *storedType, err error) {
+// checkState returns what a declaration stores of a state of type t, or why it cannot be saved whole.
+func (d *declaration) checkState(t reflect.Type, key store.SchemaKey) (s *storedType, err error) {
 	s = &storedType{key: key, title: fmt.Sprintf("state %v", t), restores: t.Implements(reflect.TypeFor[Restorer]())}
 	defer func(title string) {
 		if err != nil {
@@ -75,7 +73,7 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 	if _, named := t.MethodByName("Restore"); named && !s.restores && len(s.dropped) > 0 {
 		return nil, errRestoreNotCalled
 	}
-	if err := d.tolerate(slices.Concat(s.typ.Lossy, s.typ.Unregistered()), warn); err != nil {
+	if err := errors.Join(slices.Concat(s.typ.Unsaved(), s.typ.Lossy, s.typ.Unregistered())...); err != nil {
 		return nil, err
 	}
 	switch field := s.typ.Table(); {
@@ -88,18 +86,8 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 	return s, nil
 }
 
-func (d *declaration) tolerate(problems []error, warn func(error)) error {
-	if d.saving == transactional {
-		return errors.Join(problems...)
-	}
-	for _, err := range problems {
-		warn(err)
-	}
-	return nil
-}
-
 // checkReminders is checkState for the messages that the declaration's entities can be reminded with.
-func (d *declaration) checkReminders(owner string, warn func(error)) (map[*reminderType]*storedType, error) {
+func (d *declaration) checkReminders(owner string) (map[*reminderType]*storedType, error) {
 	found := map[*reminderType]*storedType{}
 	for _, r := range remindersFor(d.state) {
 		s := &storedType{key: store.SchemaKey{Owner: owner, Part: "reminder " + r.name}, prefix: r.name + ":",
@@ -107,11 +95,10 @@ func (d *declaration) checkReminders(owner string, warn func(error)) (map[*remin
 		s.dropped = d.droppedUnder(s.prefix)
 		var err error
 		s.typ, err = codec.ValueType(r.message)
-		if err == nil {
-			found[r] = s
-		} else if err := d.tolerate([]error{fmt.Errorf("%s cannot be saved: %w", s.title, err)}, warn); err != nil {
-			return nil, err
+		if err != nil {
+			return nil, fmt.Errorf("%s cannot be saved: %w", s.title, err)
 		}
+		found[r] = s
 	}
 	return found, nil
 }
@@ -217,8 +204,4 @@ func (p *Placer) recordSchemas(ctx context.Context) error {
 		builds = append(builds, functions...)
 	}
 	return p.store.RecordSchemas(ctx, builds)
-}
-
-func warnLossy(log *slog.Logger, name string) func(error) {
-	return func(err error) { log.Warn("saved state does not read back equal", "name", name, "error", err) }
 }

@@ -77,7 +77,7 @@ func (s *commands) wakeAll(t *testing.T, c *servicetest.Cluster, nodes int) {
 // relay is an entity that passes commands on.
 type relay struct {
 	Forwarded int
-	commands  *commands
+	commands  *commands `place:"-"`
 }
 
 type forward struct{}
@@ -258,7 +258,7 @@ type (
 
 type orders struct {
 	Outcomes []outcome
-	job      *place.Job[string]
+	job      *place.Job[string] `place:"-"`
 }
 
 func (order) Call(o *orders, self *banyan.Self) (bool, error) { return true, o.job.Add(self, key) }

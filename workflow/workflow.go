@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/itemcodec"
 
@@ -112,11 +113,13 @@ var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 // returns an error, the run's steps are undone in reverse order. If f panics, the run is parked.
 //
 // The name is stored with each run. It consists of 1 to 64 ASCII letters, digits, dots, hyphens and underscores.
-// Define panics if the name is invalid or f is nil.
+// Define panics if the name is invalid, f is nil, or I or O cannot be saved.
 func Define[I, O any](name string, f func(r *Run, input I) (O, error), opts ...Option) *Workflow[I, O] {
 	if !validName.MatchString(name) || f == nil {
 		panic(fmt.Sprintf("workflow: Define %q needs a function, and a name that matches %v", name, validName))
 	}
+	mustBeSavable(name, "input", reflect.TypeFor[I]())
+	mustBeSavable(name, "result", reflect.TypeFor[O]())
 	w := &Workflow[I, O]{name: name, keep: defaultKeep}
 	var jobOptions []place.Option
 	for _, o := range opts {
@@ -137,6 +140,12 @@ func Define[I, O any](name string, f func(r *Run, input I) (O, error), opts ...O
 	definitions.Store(name, d)
 	w.declarations = place.Bundle(runs, d.job)
 	return w
+}
+
+func mustBeSavable(workflow, what string, t reflect.Type) {
+	if _, err := codec.ValueType(t); err != nil {
+		panic(fmt.Sprintf("workflow: Define %q: its %s, a %v, cannot be saved: %v", workflow, what, t, err))
+	}
 }
 
 // declareJob sets the options and the job.

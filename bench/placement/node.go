@@ -30,8 +30,8 @@ var names = []banyan.Atom{"place1@127.0.0.1", "place2@127.0.0.1", "place3@127.0.
 // counter is the state of each singleton.
 type counter struct {
 	N     int
-	where banyan.Atom
-	token uint64
+	where banyan.Atom `place:"-"`
+	token uint64      `place:"-"`
 }
 
 // add changes the state, unless N is 0.

@@ -22,7 +22,7 @@ import (
 
 type mailroom struct {
 	Sent int
-	jobs map[string]*place.Job[string]
+	jobs map[string]*place.Job[string] `place:"-"`
 }
 
 type addJob struct{ Name, Arg string }

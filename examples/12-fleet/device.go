@@ -18,7 +18,7 @@ var devices = place.Entities("device", newDevice, place.Idle(2*time.Minute))
 type Device struct {
 	Value int
 
-	self *banyan.Self
+	self *banyan.Self `place:"-"`
 }
 
 func newDevice(_ context.Context, self *banyan.Self) (*Device, error) {

@@ -23,7 +23,7 @@ type Auction struct {
 	Bidder string
 	Bids   int
 
-	item string
+	item string `place:"-"`
 }
 
 func newAuction(_ context.Context, self *banyan.Self) (*Auction, error) {

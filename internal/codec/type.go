@@ -17,7 +17,7 @@ import (
 // Type is a type whose values can be stored.
 type Type struct {
 	plan *plan
-	// Lossy lists what does not read back equal, but worked in earlier releases and so is not an error by itself.
+	// Lossy lists what does not read back equal. Stored data of such a type can still be read, as by place.ReadFields.
 	Lossy []error
 	// tables has the path to each place.Map, in the order of encoding.
 	tables [][]*field
@@ -45,6 +45,9 @@ func StateType(ptr reflect.Type) (*Type, error) {
 	return t, err
 }
 
+var errNoExportedField = errors.New("it has no exported field, so nothing would be saved: export them, or give it the " +
+	"methods Snapshot and Restore")
+
 func (c *compiler) root(t reflect.Type) (*plan, error) {
 	if t.Kind() != reflect.Struct || isTable(t) || hasOpaqueAPI(t) {
 		return c.plan(t)
@@ -55,8 +58,10 @@ func (c *compiler) root(t reflect.Type) (*plan, error) {
 		return p, err
 	case len(marshalersOf(t)) > 0:
 		return c.plan(t)
+	case len(p.skipped) == 0 && len(unsavedIn(t, p.layout, "")) == 0: // it has nothing to lose
+		return p, nil
 	}
-	return nil, errors.New("it has no exported field, so nothing would be saved: export them, or give it the methods Snapshot and Restore")
+	return nil, errors.Join(slices.Concat([]error{errNoExportedField}, p.skipped, unsavedIn(t, p.layout, ""))...)
 }
 
 // ValueType checks the type of a message, or of the content of an interface.

@@ -20,10 +20,10 @@ import (
 type cart struct {
 	Items int
 	Notes []int
-	key   string
-	where banyan.Atom
-	token uint64
-	bulk  []byte
+	key   string      `place:"-"`
+	where banyan.Atom `place:"-"`
+	token uint64      `place:"-"`
+	bulk  []byte      `place:"-"`
 }
 
 func newCart(ctx context.Context, self *banyan.Self) (*cart, error) {

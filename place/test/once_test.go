@@ -23,7 +23,7 @@ type fund struct {
 	Cents int
 	Log   []string
 
-	parked []banyan.Later[statement]
+	parked []banyan.Later[statement] `place:"-"`
 }
 
 type statement struct {

@@ -17,9 +17,9 @@ import (
 // till is a server whose money must not get lost, nor be in two tills.
 type till struct {
 	Money int
-	Last  int // the last payment: one that comes twice counts once
-	where banyan.Atom
-	token uint64
+	Last  int         // the last payment: one that comes twice counts once
+	where banyan.Atom `place:"-"`
+	token uint64      `place:"-"`
 }
 
 func newTill(_ context.Context, self *banyan.Self) (*till, error) {

@@ -23,7 +23,7 @@ import (
 type repState struct {
 	N   int
 	Log []string
-	w   *repWorld
+	w   *repWorld `place:"-"`
 }
 
 type repFunc func(e *repState, self *banyan.Self) error

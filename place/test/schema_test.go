@@ -34,14 +34,16 @@ func (m badAlarm) Cast(s *alarmed, _ *banyan.Self) error { s.N = m.Until.hours; 
 func init() { place.RegisterReminder[badAlarm]("%bad_alarm") }
 
 func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
-	type hidden struct{ _ int }
+	type hidden struct{ n int }
 	type job struct{ Done chan bool }
 	type queue struct{ Jobs []job }
 	type byPointer struct{ Seen map[*int]bool }
 	withShop(t, 1, func(s *shop) {
 		for want, placed := range map[string]place.Placed{
 			"field Jobs[].Done: a chan bool cannot be saved": build[queue](),
-			"no exported field": place.Singleton("one", zeroState[hidden], place.Saved()),
+			"no exported field": place.Singleton("one", func(context.Context, *banyan.Self) (*hidden, error) {
+				return &hidden{n: 1}, nil
+			}, place.Saved()),
 			`child "worker": its state: state *place_test.queue cannot be saved`: place.Tree("tree", supervisor.OneForOne,
 				place.Child(supervisor.Worker("worker", zeroState[queue]), place.SavedOnMove())),
 			"has Snapshot but no Restore":                  build[writeOnly](),
@@ -54,9 +56,8 @@ func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
 		} {
 			expectError(t, s.Update(0, placed), want)
 		}
-		if err := s.Update(0, buildAs[byPointer](place.Saved())); err != nil {
-			t.Errorf("what an earlier release accepted: %v", err)
-		}
+		expectError(t, s.Update(0, buildAs[byPointer](place.Saved())), "a key with a *int")
+		expectError(t, s.Update(0, buildAs[alarmed](place.Saved())), "field Until.hours")
 	})
 }
 

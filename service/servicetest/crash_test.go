@@ -182,7 +182,7 @@ func TestEveryCrashWithGeneratedKeys(t *testing.T) {
 // mortal counts calls of Terminate.
 type mortal struct {
 	N          int
-	terminated *atomic.Int64
+	terminated *atomic.Int64 `place:"-"`
 }
 
 func (m *mortal) Terminate(*banyan.Self, error) { m.terminated.Add(1) }

@@ -30,7 +30,7 @@ type (
 		Seats  map[int]string
 		Scores place.Map[string, score]
 		Cache  chan int `place:"-"`
-		posts  int
+		posts  int      `place:"-"`
 	}
 	stamps struct{ Changed time.Time }
 	score  struct{ Points int }
