@@ -44,14 +44,11 @@ func (internals) Declared(ctx context.Context, name string) bool {
 	return ok && (p.(*Placer).office.jobs[name] != nil || p.(*Placer).office.receivers[name] != nil)
 }
 
-// Defaults combines opts into one option whose settings later options can override without a warning. It applies to
-// any declaration.
-func (internals) Defaults(opts ...Option) Option {
-	return option{"", func(d *declaration) {
-		given := d.given
-		for _, o := range opts {
-			o.apply(d)
-		}
-		d.given = given
-	}}
+// Default returns an option with the settings of o, which later options can override without a conflict. o must be the
+// result of a function of this package.
+func (internals) Default(o JobOption) JobOption { return option{set: o.(option).set} }
+
+// DefaultShards is Shards, which a later Shards can override without a conflict.
+func (internals) DefaultShards(n int) Option {
+	return option{set: func(d *declaration) { d.shards = n }}
 }

@@ -32,6 +32,9 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 		}
 	}
 	for _, x := range placed {
+		if err := checkOptions(x); err != nil {
+			report(placehook.Finding{Name: x.placed().name, Whole: true, Err: err})
+		}
 		switch x := x.(type) {
 		case interface{ kind() *entityKind }:
 			err = c.declaration(x.kind().d, x.kind().d.name, nil)

@@ -15,6 +15,8 @@ import (
 type declaration struct {
 	name  string
 	given []string // the names of the options, in order
+	// conflicts has an error for each option that has replaced the value of an earlier one.
+	conflicts []error
 
 	prefer []banyan.Atom
 	copies int             // of a Child; 0: Count was not given
@@ -86,6 +88,14 @@ func declare(name string, opts []Option) *declaration {
 	return (&declaration{name: name, shutdown: stopTime}).with(opts)
 }
 
+func declareJob(name string, opts []JobOption) *declaration {
+	d := declare(name, nil)
+	for _, o := range opts {
+		o.applyToJob(d)
+	}
+	return d
+}
+
 // declareSaved returns a declaration with the defaults that Entities and Singleton share.
 func declareSaved(name string) *declaration {
 	return &declaration{name: name, shutdown: stopTime, saving: transactional}
@@ -113,21 +123,34 @@ func (d *declaration) key() string { return registeredName(d.name) }
 // claim is the name in the database of who is to have it next.
 func (d *declaration) claim() string { return "placing/" + d.name }
 
-// Option configures a declaration made by [Entities], [Singleton], [Child], [Jobs] or [Cron]. The documentation of
-// each option names the declarations that it applies to. [Start] logs a warning for an option that has no effect,
-// or that a later option replaces.
+// Option configures a process that is declared by [Entities], [Singleton] or [Child]. The documentation of each
+// option names the declarations that it applies to. [Start] returns an error for an option that would have no effect,
+// and for two that conflict.
 type Option interface{ apply(*declaration) }
 
+// JobOption configures a job type that is declared by [Jobs] or [Cron]. [Start] checks it as it does an [Option].
+type JobOption interface{ applyToJob(*declaration) }
+
+// CommonOption is an option for both processes and job types.
+type CommonOption interface {
+	Option
+	JobOption
+}
+
+// option is a CommonOption. The result type of the function that returns one says where it may be passed.
 type option struct {
 	name string // "" for defaults
 	set  func(*declaration)
 }
 
+func (o option) applyToJob(d *declaration) { o.apply(d) }
+
 func (o option) apply(d *declaration) {
-	o.set(d)
 	if o.name != "" {
+		d.noteConflict(o)
 		d.given = append(d.given, o.name)
 	}
+	o.set(d)
 }
 
 // StartTimeout limits how long a constructor may run. It applies to [Entities], [Singleton] and [Child]. After d,

@@ -3,93 +3,127 @@
 package place
 
 import (
+	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
-// warning is a declaration that starts, as it always has, but does not do what it says.
-type warning struct{ message, name, option, reason string }
+// The compiler keeps the options of processes and of jobs apart. This file refuses what it cannot see: an option for
+// another sort of process, a value that has no effect, and two options that conflict.
+
+// declarationSort names a sort of declaration in errors.
+type declarationSort string
 
 const (
-	noEffect = "option has no effect"
-	conflict = "options conflict"
+	aKind      declarationSort = "entities"
+	aSingleton declarationSort = "a singleton"
+	aChild     declarationSort = "a child of a tree"
+	aJob       declarationSort = "a job"
+	aCron      declarationSort = "Cron"
 )
 
 var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMove", "Unsaved"}
 
 func isSavingOption(name string) bool { return slices.Contains(savingOptions, name) }
 
-var (
-	jobOnlyOptions = []string{"JobTimeout", "Concurrency", "Grace", "Limit", "LimitBy", "Rate", "Shared", "OnFailure", "Interruptible", "Deadline"}
-	retryOptions   = []string{"MaxAttempts", "RetryFor"}
-)
-
-// ignoredOptions lists the options that each sort of process ignores, besides those of jobs.
-var ignoredOptions = map[string][]string{
-	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index", "Log"},
-	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index", "Log", "MaxAttempts", "RetryFor"},
-	"entities":          {"Count", "Prefer", "Takeover", "Near", "Priority"},
+// inapplicableOptions lists the options that compile for a sort of declaration, but do not apply to it.
+var inapplicableOptions = map[declarationSort][]string{
+	aSingleton: {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index", "Log"},
+	aChild:     {"Shards", "Idle", "ExpireAfter", "Index", "Log", "MaxAttempts", "RetryFor"},
+	aKind:      {"Count", "Prefer", "Takeover", "Near", "Priority"},
+	aCron:      {"OnFailure"},
 }
 
-func applies(option, sort string) bool {
-	if sort == "a job" {
-		return slices.Contains(jobOnlyOptions, option) || slices.Contains(retryOptions, option) || option == "Role" || option == "Zone"
-	}
-	return !slices.Contains(jobOnlyOptions, option) && !slices.Contains(ignoredOptions[sort], option)
-}
-
-func warnings(x Placed) (list []warning) {
+// checkOptions returns an error for each option of x that would not do what it says.
+func checkOptions(x Placed) error {
 	switch x := x.(type) {
 	case interface{ kind() *entityKind }:
-		return x.kind().d.warnings(x.kind().d.name, "entities")
+		return x.kind().d.checkOptions(x.kind().d.name, aKind)
 	case interface{ job() *jobType }:
-		return x.job().d.warnings(x.job().d.name, "a job")
+		if x.job().cron != "" {
+			return x.job().d.checkOptions(x.job().d.name, aCron)
+		}
+		return x.job().d.checkOptions(x.job().d.name, aJob)
 	case *consumer:
 		return nil
 	case *Supervisor:
-		for _, c := range x.children {
-			name := x.Name() + "/" + c.spec.ID
-			list = append(list, c.warnings(name, "a child of a tree")...)
-			for _, near := range c.want.Near {
-				if !slices.ContainsFunc(x.children, func(o declaredChild) bool { return o.spec.ID == near }) {
-					list = append(list, warning{noEffect, name, "Near", fmt.Sprintf("the tree has no child %q", near)})
-				}
-			}
-		}
-		return list
+		return x.checkOptions()
 	}
-	return x.placed().warnings(x.placed().name, "a singleton")
+	return x.placed().checkOptions(x.placed().name, aSingleton)
 }
 
-func (d *declaration) warnings(name, sort string) (list []warning) {
-	warn := func(message, option, reason string) { list = append(list, warning{message, name, option, reason}) }
-	for i, o := range d.given {
-		later := slices.IndexFunc(d.given[i+1:], func(other string) bool {
-			return other == o || slices.Contains(savingOptions, o) && slices.Contains(savingOptions, other)
-		})
-		switch {
-		case !applies(o, sort):
-			warn(noEffect, o, "it does not apply to "+sort)
-		case later >= 0:
-			warn(conflict, o, "a later "+d.given[i+1+later]+" replaces it")
-		case d.pointless(o, sort) != "":
-			warn(noEffect, o, d.pointless(o, sort))
+func (t *Supervisor) checkOptions() error {
+	var errs []error
+	for _, c := range t.children {
+		name := t.Name() + "/" + c.spec.ID
+		errs = append(errs, c.checkOptions(name, aChild))
+		for _, near := range c.want.Near {
+			if !slices.ContainsFunc(t.children, func(o declaredChild) bool { return o.spec.ID == near }) {
+				errs = append(errs, noEffect(name, "Near", fmt.Sprintf("the tree has no child %q", near)))
+			}
 		}
 	}
-	if sort == "entities" && d.want.Apart != planner.Anywhere && d.shards > 1 {
-		warn(conflict, "Apart", fmt.Sprintf("it leaves shards without a node unless there are %d nodes or zones", d.shards))
+	return errors.Join(errs...)
+}
+
+func noEffect(name, option, reason string) error {
+	return fmt.Errorf("%q: option %s has no effect: %s; correct or remove it", name, option, reason)
+}
+
+func (d *declaration) checkOptions(name string, sort declarationSort) error {
+	var errs []error
+	for _, err := range d.conflicts {
+		errs = append(errs, fmt.Errorf("%q: %w", name, err))
 	}
-	return list
+	for _, o := range d.given {
+		if slices.Contains(inapplicableOptions[sort], o) {
+			errs = append(errs, noEffect(name, o, "it does not apply to "+string(sort)))
+		} else if reason := d.pointless(o, sort); reason != "" {
+			errs = append(errs, noEffect(name, o, reason))
+		}
+	}
+	if sort == aKind && d.want.Apart != planner.Anywhere && !slices.Contains(d.given, "Shards") {
+		errs = append(errs, fmt.Errorf("%q: option Apart needs a node or zone for each of the %d shards: "+
+			"use Spread, or set Shards", name, d.shards))
+	}
+	return errors.Join(errs...)
+}
+
+// noteConflict records an error if o, which has not been applied yet, would replace what an earlier option has set.
+func (d *declaration) noteConflict(o option) {
+	for _, earlier := range d.given {
+		switch {
+		case earlier == o.name && d.isChangedBy(o):
+			d.conflicts = append(d.conflicts, fmt.Errorf("option %s is given twice: keep one", o.name))
+			return
+		case earlier != o.name && isSavingOption(earlier) && isSavingOption(o.name):
+			d.conflicts = append(d.conflicts, fmt.Errorf("options %s and %s conflict: keep one", earlier, o.name))
+			return
+		}
+	}
+}
+
+// isChangedBy is false for an option that repeats the values that d has. Functions and stores always count as new.
+func (d *declaration) isChangedBy(o option) bool {
+	if isSavingOption(o.name) && len(d.stores) > 0 {
+		return true
+	}
+	before := *d
+	before.job.tenant, before.job.onFailure = nil, nil
+	after := before
+	o.set(&after)
+	return !reflect.DeepEqual(before, after)
 }
 
 // pointless says why an option that applies has no effect with the others, or returns "".
-func (d *declaration) pointless(option, sort string) string {
+func (d *declaration) pointless(option string, sort declarationSort) string {
 	switch {
 	case option == "Takeover" && len(d.prefer) == 0:
 		return "it needs Prefer"
-	case (option == "Spread" || option == "Apart") && sort != "entities" && d.copies < 2:
+	case (option == "Spread" || option == "Apart") && sort != aKind && d.copies < 2:
 		return "it needs a Count of 2 or more"
 	case option == "Idle" && d.idle <= 0, option == "ExpireAfter" && d.expire <= 0, option == "StartTimeout" && d.startTimeout < 0:
 		return "its duration is not positive"
@@ -99,12 +133,12 @@ func (d *declaration) pointless(option, sort string) string {
 	case option == "Concurrency" && d.job.concurrency <= 0, option == "MaxAttempts" && d.attempts <= 0,
 		option == "Limit" && d.job.limits.Total == 0, option == "Rate" && d.job.limits.Starts == 0:
 		return "its value is not positive"
-	case slices.Contains(retryOptions, option) && sort != "a job" && !d.inRows():
+	case (option == "MaxAttempts" || option == "RetryFor") && sort != aJob && sort != aCron && !d.inRows():
 		return "the process cannot receive posts with " + d.savingOption()
 	case option == "ExpireAfter" && d.saving == unsaved:
-		return "no state is saved; use Idle"
-	case slices.Contains(savingOptions, option) && len(d.stores) > 1:
-		return "only its first store is used"
+		return "place.Unsaved stores nothing that could expire; Idle stops an entity"
+	case isSavingOption(option) && len(d.stores) > 1:
+		return "it takes only one store"
 	}
 	return ""
 }

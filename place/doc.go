@@ -29,8 +29,8 @@
 //   - Keep a history: [Log], [KeyLog.Append], [KeyLog.Page], [KeyLog.Consume].
 //
 // Pass the declarations to service.Main, which calls [Start]. Every node must make the same declarations with the
-// same options, because only their names are sent between nodes. The documentation of each [Option] names the
-// declarations that it applies to.
+// same options, because only their names are sent between nodes. The documentation of each [Option] and
+// [JobOption] names the declarations that it applies to.
 //
 // This package needs the database, which service.Main starts. For a node without one, see package
 // [github.com/banyan-go/banyan/boot].

@@ -42,7 +42,7 @@ const (
 
 // JobTimeout limits each attempt of a job to d, after which the attempt's context is canceled. It applies to [Jobs]
 // and [Cron]. The default is one minute. To limit all attempts together, use [Deadline].
-func JobTimeout(d time.Duration) Option {
+func JobTimeout(d time.Duration) JobOption {
 	return option{"JobTimeout", func(decl *declaration) { decl.job.timeout = d }}
 }
 
@@ -51,7 +51,7 @@ func JobTimeout(d time.Duration) Option {
 //
 // After that, the job's context is canceled, and another node runs the job again. The interrupted attempt does not
 // count as a failure.
-func Grace(d time.Duration) Option {
+func Grace(d time.Duration) JobOption {
 	return option{"Grace", func(decl *declaration) { decl.job.grace = d }}
 }
 
@@ -60,26 +60,26 @@ func Grace(d time.Duration) Option {
 //
 // An error that the interrupted job returns does not count as a failure, and [OnFailure] is not called. If the job
 // returns nil, its [Reply] is still posted. For a workflow step, see workflow.AsJob.
-func Interruptible() Option {
+func Interruptible() JobOption {
 	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }
 
 // Concurrency limits how many jobs of a type run at a time on each node. It applies to [Jobs] and [Cron]. The
 // default is 16. For a cluster-wide limit, use [Limit].
-func Concurrency(n int) Option {
+func Concurrency(n int) JobOption {
 	return option{"Concurrency", func(d *declaration) { d.job.concurrency = n }}
 }
 
 // Limit limits how many jobs of a type run at a time in the whole cluster. It applies to [Jobs] and [Cron]. By
 // default there is no cluster-wide limit. Jobs on a node that has been unreachable for more than a few seconds no
 // longer count toward it.
-func Limit(n int) Option {
+func Limit(n int) JobOption {
 	return option{"Limit", func(d *declaration) { d.job.limits.Total = max(n, 0) }}
 }
 
 // Rate limits a job type to starting n attempts in any period, in the whole cluster. It applies to [Jobs] and
 // [Cron]. After a small initial burst, starts are spread evenly over the period. By default there is no rate limit.
-func Rate(n int, period time.Duration) Option {
+func Rate(n int, period time.Duration) JobOption {
 	return option{"Rate", func(d *declaration) {
 		d.job.limits.Starts, d.job.limits.Period = n, period
 		if n <= 0 || period <= 0 {
@@ -93,7 +93,7 @@ func Rate(n int, period time.Duration) Option {
 //
 // Waiting jobs start round-robin by key, so that the backlog of one key does not delay the others. Pass 0 as n to
 // get this fairness without a limit. Without LimitBy, jobs start round-robin by the process that added them.
-func LimitBy[T any](key func(T) string, n int) Option {
+func LimitBy[T any](key func(T) string, n int) JobOption {
 	return option{"LimitBy", func(d *declaration) {
 		d.job.limits.PerKey, d.job.args = max(n, 0), append(d.job.args, reflect.TypeFor[T]())
 		d.job.tenant = func(data []byte) (_ string, err error) {
@@ -120,7 +120,7 @@ func LimitBy[T any](key func(T) string, n int) Option {
 // With [errors.Is], err matches as an error from another node does: see [banyan.RemoteError]. No error proves
 // that the job has had no effect, so Classify(err).Maybe is true unless it was never attempted. Report a definite
 // refusal with Reply.
-func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) Option {
+func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) JobOption {
 	return option{"OnFailure", func(d *declaration) {
 		d.job.args = append(d.job.args, reflect.TypeFor[T]())
 		d.job.onFailure = func(ctx context.Context, data []byte, cause error) (_ store.Item, err error) {

@@ -33,8 +33,8 @@ var validSharedName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 //
 // A job type with Shared cannot have another cluster-wide limit. It may have [Concurrency], and [LimitBy] with n =
 // 0.
-func Shared(name string, limits ...Option) Option {
-	d := declare(name, limits)
+func Shared(name string, limits ...JobOption) JobOption {
+	d := declareJob(name, limits)
 	if err := d.checkAsShared(len(limits)); err != nil {
 		panic(fmt.Sprintf("place: Shared %q: %v", name, err))
 	}
@@ -61,7 +61,7 @@ func (d *declaration) checkAsShared(n int) error {
 			return fmt.Errorf("%s cannot be shared: pass only Limit and Rate", o)
 		case slices.Contains(d.given[:i], o):
 			return fmt.Errorf("it has %s twice: keep the stricter one", o)
-		case d.pointless(o, "a job") != "":
+		case d.pointless(o, aJob) != "":
 			return fmt.Errorf("its %s is not positive", o)
 		}
 	}

@@ -65,8 +65,8 @@ var uncheckedCrons sync.Map
 //
 // Jobs panics if name is empty, run is nil or T cannot be saved; if the function of [LimitBy] or [OnFailure] takes
 // a type other than T; or if [Shared] is combined with another cluster-wide limit.
-func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option) *Job[T] {
-	t := &jobType{d: declare(name, opts), arg: reflect.TypeFor[T]()}
+func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOption) *Job[T] {
+	t := &jobType{d: declareJob(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {
 		var arg T
 		if err := itemcodec.DecodeValue(data, reflect.ValueOf(&arg)); err != nil {
@@ -104,7 +104,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 //
 // After an outage, one job runs for all missed times. A new job replaces one that has not started or is waiting for
 // a retry. If nodes declare different schedules, that of the most recently started node is used.
-func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...Option) Placed {
+func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...JobOption) Placed {
 	t := Jobs(name, run, opts...).jobType
 	t.cron = schedule
 	if schedule == "" {

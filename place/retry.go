@@ -19,14 +19,16 @@ import (
 //
 // Retries use exponential backoff with jitter, from 100 ms up to a minute. The default for posts and jobs is 20
 // attempts, which take about ten minutes. By default, reminders are retried without limit.
-func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
+func MaxAttempts(n int) CommonOption {
+	return option{"MaxAttempts", func(d *declaration) { d.attempts = n }}
+}
 
 // RetryFor applies to the same jobs, posts and reminders as [MaxAttempts]. It limits retries to the given period
 // after the first failure. Time spent waiting, as after [NotNow], does not count. If both options are set, retries
 // stop at whichever limit is reached first.
 //
 // The backoff grows to one hundredth of the period, but its maximum is at least a minute and at most an hour.
-func RetryFor(period time.Duration) Option {
+func RetryFor(period time.Duration) CommonOption {
 	return option{"RetryFor", func(d *declaration) { d.retryFor = period }}
 }
 

@@ -26,7 +26,7 @@ func Spread(over route.Domain) Option {
 
 // Apart applies to a [Child] with a [Count], and to the shards of [Entities]. It never places two copies on the
 // same node or, with [route.Zone], in the same zone. If there are more copies than nodes or zones, the extra
-// copies do not run, so use [Spread] for shards.
+// copies do not run, so use [Spread] for shards. On a kind, Apart needs [Shards].
 func Apart(in route.Domain) Option {
 	return option{"Apart", func(d *declaration) { d.want.Apart = domain(in) }}
 }
@@ -46,13 +46,13 @@ func Near(children ...string) Option {
 
 // Role applies to all processes and job types. It restricts them to nodes that have all of the given roles. A
 // node's roles are set in cluster.Config.
-func Role(roles ...string) Option {
+func Role(roles ...string) CommonOption {
 	return option{"Role", func(d *declaration) { d.want.Roles = roles }}
 }
 
 // Zone applies to all processes and job types. It restricts them to nodes in one of the given zones. A node's zone
 // is set in cluster.Config.
-func Zone(zones ...string) Option {
+func Zone(zones ...string) CommonOption {
 	return option{"Zone", func(d *declaration) { d.want.Zones = zones }}
 }
 

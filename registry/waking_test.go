@@ -131,7 +131,7 @@ type waiting struct {
 	begin  func(ctx context.Context, key string) error
 }
 
-func inJob(f func(context.Context, string) error, opts ...place.Option) waiting {
+func inJob(f func(context.Context, string) error, opts ...place.JobOption) waiting {
 	job := place.Jobs("command", f, opts...)
 	return waiting{job, func(ctx context.Context, key string) error { return job.Enqueue(ctx, key) }}
 }

@@ -16,7 +16,10 @@ import (
 
 func accountsOf[S any](opts ...place.Option) place.Placed {
 	start := func(context.Context, *banyan.Self) (*S, error) { panic("the check ran a constructor") }
-	return place.Entities("account", start, append([]place.Option{place.Transactional(), place.Shards(4)}, opts...)...)
+	if len(opts) == 0 {
+		opts = []place.Option{place.Shards(4)}
+	}
+	return place.Entities("account", start, opts...)
 }
 
 // TestCheckStateFindsUnreadableKeys checks builds against a backup in which "ann" has 100 cents, and "bob" has 250 and
@@ -38,6 +41,7 @@ func TestCheckStateFindsUnreadableKeys(t *testing.T) {
 		{sampleBackup, accountsOf[renamed](), 1, []string{"\naccount/ann: it has the field Cents and lacks Balance", "2 problems"}},
 		{withSchemas, accountsOf[renamed](), 1, []string{"\naccount: state *service.renamed does not fit", "1 problem,"}},
 		{withSchemas, accountsOf[same](place.Shards(8)), 1, []string{"\naccount: Shards is 8 here", "checked 2 states: 1 problem,"}},
+		{withSchemas, accountsOf[same](place.Shards(4), place.Idle(0)), 1, []string{"option Idle has no effect", "1 problem,"}},
 	} {
 		out := new(strings.Builder)
 		err := (&parts{placed: []place.Placed{c.placed}}).checkState(t.Context(), backupset.Source{Location: c.backup}, out)

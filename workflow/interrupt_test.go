@@ -30,7 +30,7 @@ func TestCancellationInterruptsStep(t *testing.T) {
 		t.Run(where, func(t *testing.T) {
 			var m meter
 			var w world
-			var jobs []place.Option
+			var jobs []place.JobOption
 			if where == "on a worker" {
 				jobs = append(jobs, place.Role("worker"))
 			}
@@ -149,7 +149,7 @@ func TestCanceledInterruptibleStepIsNotRetried(t *testing.T) {
 func TestAsJobRefusesWhatAStepCannotHonor(t *testing.T) {
 	rate := place.Rate(1, time.Second)
 	shared := place.Shared("a", rate)
-	job := func(opts ...place.Option) func() {
+	job := func(opts ...place.JobOption) func() {
 		return func() { place.Jobs("job", func(context.Context, int) error { return nil }, opts...) }
 	}
 	byKey := place.LimitBy(func(int) string { return "" }, 1)
@@ -157,7 +157,7 @@ func TestAsJobRefusesWhatAStepCannotHonor(t *testing.T) {
 		"place.Rate does not apply to a step: give it a name": func() { workflow.AsJob(rate) },
 		"place.Role does not apply to a step: pass it to":     func() { workflow.AsJob(place.Role("gpu")) },
 		"place.Grace does not apply":                          func() { workflow.AsJob(place.Grace(time.Hour)) },
-		"place.Idle does not apply to a step: it is not an":   func() { workflow.AsJob(place.Idle(time.Hour)) },
+		"MaxAttempts is given twice":                          func() { workflow.AsJob(place.MaxAttempts(1), place.MaxAttempts(2)) },
 		"place.JobTimeout does not apply to a step: its":      func() { workflow.AsJob(place.JobTimeout(0)) },
 		"cannot be combined with Shared":                      func() { workflow.AsJob(shared, place.Shared("b", rate)) },
 		"cannot be combined with Limit:":                      job(place.Limit(1), shared),

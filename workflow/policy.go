@@ -75,7 +75,7 @@ func Deadline(d time.Duration) StepOption {
 //
 // AsJob panics on any other option. Assign its result to a package-level variable, so that a mistake panics at
 // startup. If the options are not valid for a step, the run is parked before the step's first attempt.
-func AsJob(opts ...place.Option) StepOption {
+func AsJob(opts ...place.JobOption) StepOption {
 	o, err := placeHooks.OptionsOfStep(opts)
 	if err != nil {
 		panic(fmt.Sprintf("workflow: AsJob: %v", err))

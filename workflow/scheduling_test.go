@@ -75,7 +75,7 @@ func (m *meter) sequence(r *workflow.Run, n int, takes time.Duration) error {
 }
 
 // fanOut has 4 branches of 3 steps.
-func (m *meter) fanOut(opts ...place.Option) *workflow.Workflow[string, int] {
+func (m *meter) fanOut(opts ...place.JobOption) *workflow.Workflow[string, int] {
 	return workflow.Define("fan", func(r *workflow.Run, _ string) (int, error) {
 		return addInParallel(r, 4, func(r *workflow.Run) (int, error) { return 1, m.sequence(r, 3, 700*time.Millisecond) })
 	}, workflow.Jobs(opts...))
@@ -85,13 +85,13 @@ func TestLimitsApplyToEachStep(t *testing.T) {
 	byTenant := place.LimitBy(func(tenant string) string { return tenant }, 3)
 	for name, test := range map[string]struct {
 		nodes, peak int
-		opts        []place.Option
+		opts        []place.JobOption
 	}{
 		"none":        {1, 12, nil},
-		"Concurrency": {1, 2, []place.Option{place.Concurrency(2)}},
-		"Limit":       {3, 1, []place.Option{place.Limit(1)}},
-		"LimitBy":     {3, 3, []place.Option{byTenant}},
-		"on workers":  {1, 5, []place.Option{place.Limit(5), place.Role("worker")}},
+		"Concurrency": {1, 2, []place.JobOption{place.Concurrency(2)}},
+		"Limit":       {3, 1, []place.JobOption{place.Limit(1)}},
+		"LimitBy":     {3, 3, []place.JobOption{byTenant}},
+		"on workers":  {1, 5, []place.JobOption{place.Limit(5), place.Role("worker")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var m meter
@@ -133,7 +133,7 @@ func TestRateAppliesToEachStep(t *testing.T) {
 // Runs are held up between their permits and their steps, as while their shard moves.
 func TestRateHoldsAfterRunsWereHeldUp(t *testing.T) {
 	const perPeriod, runs = 3, 8
-	for _, roles := range [][]place.Option{nil, {place.Role("worker")}} {
+	for _, roles := range [][]place.JobOption{nil, {place.Role("worker")}} {
 		var m meter
 		var release time.Time
 		flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
@@ -208,7 +208,7 @@ func TestFinishedStepClearsDeaths(t *testing.T) {
 	for _, worker := range []bool{false, true} {
 		t.Run(fmt.Sprint("worker ", worker), func(t *testing.T) {
 			var m meter
-			var opts []place.Option
+			var opts []place.JobOption
 			if worker {
 				opts = append(opts, place.Role("worker"))
 			}
@@ -298,7 +298,7 @@ func TestFunctionThatHangsIsParked(t *testing.T) {
 }
 
 func TestJobOptionsThatDoNotApplyAreRefused(t *testing.T) {
-	for advice, option := range map[string]place.Option{
+	for advice, option := range map[string]place.JobOption{
 		"handle the error":     place.OnFailure(func(int, error) refill { return refill{} }),
 		"use the input, a int": place.LimitBy(func(s string) string { return s }, 1),
 	} {

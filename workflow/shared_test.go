@@ -18,7 +18,7 @@ import (
 )
 
 // oneStep returns a workflow whose only step takes as long as its input.
-func (m *meter) oneStep(name string, step workflow.StepOption, opts ...place.Option) *workflow.Workflow[time.Duration, bool] {
+func (m *meter) oneStep(name string, step workflow.StepOption, opts ...place.JobOption) *workflow.Workflow[time.Duration, bool] {
 	return workflow.Define(name, func(r *workflow.Run, takes time.Duration) (bool, error) {
 		return workflow.Step(r, "work", m.work, task{r.ID(), takes}, step)
 	}, workflow.Jobs(opts...))
@@ -37,7 +37,7 @@ func (m *meter) expectRate(t *testing.T, n int, period time.Duration) {
 
 func TestStepsAndJobsShareALimit(t *testing.T) {
 	const each = 6
-	for name, limit := range map[string]place.Option{"Limit": place.Limit(2), "Rate": place.Rate(4, 2*time.Second)} {
+	for name, limit := range map[string]place.JobOption{"Limit": place.Limit(2), "Rate": place.Rate(4, 2*time.Second)} {
 		t.Run(name, func(t *testing.T) {
 			var m meter
 			shared := place.Shared("carrier", limit)
@@ -267,7 +267,7 @@ func TestTenantsOfAJobDoNotStarveSteps(t *testing.T) {
 // Two limits are blocked for ten minutes.
 func TestBlockedBacklogIsQuietAndLeavesSlots(t *testing.T) {
 	const backlog = 40
-	for name, option := range map[string]place.Option{"Concurrency": place.Concurrency(8), "Limit": place.Limit(8)} {
+	for name, option := range map[string]place.JobOption{"Concurrency": place.Concurrency(8), "Limit": place.Limit(8)} {
 		t.Run(name, func(t *testing.T) {
 			var m meter
 			var calls atomic.Int32

@@ -86,7 +86,7 @@ type Option struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
 	keep time.Duration
-	jobs []place.Option
+	jobs []place.JobOption
 }
 
 // Keep applies to [Define]. It sets how long a finished run is stored. Its ID cannot be reused during that time.
@@ -104,7 +104,7 @@ func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 //
 // Define panics if opts includes [place.OnFailure] or [place.Interruptible]. To set options on a single step, use
 // [AsJob].
-func Jobs(opts ...place.Option) Option { return Option{jobs: opts} }
+func Jobs(opts ...place.JobOption) Option { return Option{jobs: opts} }
 
 var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 
@@ -121,7 +121,7 @@ func Define[I, O any](name string, f func(r *Run, input I) (O, error), opts ...O
 	mustBeSavable(name, "input", reflect.TypeFor[I]())
 	mustBeSavable(name, "result", reflect.TypeFor[O]())
 	w := &Workflow[I, O]{name: name, keep: defaultKeep}
-	var jobOptions []place.Option
+	var jobOptions []place.JobOption
 	for _, o := range opts {
 		jobOptions = append(jobOptions, o.jobs...)
 		if o.keep > 0 {
@@ -149,7 +149,7 @@ func mustBeSavable(workflow, what string, t reflect.Type) {
 }
 
 // declareJob sets the options and the job.
-func (d *definition) declareJob(opts []place.Option) {
+func (d *definition) declareJob(opts []place.JobOption) {
 	forSteps, forJob := placeHooks.SplitStepOptions(opts)
 	if forSteps.OnFailure {
 		panic(fmt.Sprintf("workflow: Define %q: place.OnFailure does not apply: handle the error that the step returns", d.name))
@@ -160,13 +160,13 @@ func (d *definition) declareJob(opts []place.Option) {
 	if forSteps.Key != nil && forSteps.KeyArg != d.input {
 		panic(fmt.Sprintf("workflow: Define %q: the function of place.LimitBy takes a %v: use the input, a %v", d.name, forSteps.KeyArg, d.input))
 	}
-	all := []place.Option{
-		hooks.Defaults(place.Concurrency(defaultConcurrency)),
+	all := []place.JobOption{
+		hooks.Default(place.Concurrency(defaultConcurrency)),
 		forJob,
 		place.OnFailure(func(t ticket, err error) jobFailed { return jobFailed{t.Epoch, err.Error()} }),
 	}
 	if forSteps.Key != nil {
-		all = append(all, hooks.Defaults(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
+		all = append(all, hooks.Default(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
 	}
 	d.options = forSteps
 	d.job = place.Jobs(jobName(d.name), d.execute, all...)

@@ -38,7 +38,7 @@ type contender struct {
 	cpu, wall []time.Duration
 }
 
-func newContender(name string, takes time.Duration, opts ...place.Option) *contender {
+func newContender(name string, takes time.Duration, opts ...place.JobOption) *contender {
 	option := workflow.AsJob(opts...)
 	addOne := func(_ context.Context, n int) (int, error) {
 		<-time.After(takes)

@@ -186,18 +186,6 @@ func TestRestartForRollbackIsNoCrash(t *testing.T) {
 	}, single, tree)
 }
 
-func TestExpireAfterIgnoresSingleton(t *testing.T) {
-	needs.Time(t)
-	single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
-	withShop(t, 3, func(s *shop) {
-		s.must(single, addCents(1))
-		s.redeclare(single)
-		if s.must(single, peek).Cents != 1 {
-			t.Error("the state has expired")
-		}
-	}, single)
-}
-
 func TestCrashBeforeReminderBacksOff(t *testing.T) {
 	needs.Time(t)
 	var starts atomic.Int64

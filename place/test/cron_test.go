@@ -12,7 +12,7 @@ import (
 
 // It is not parallel, because any node of the process may report the Cron that is omitted.
 func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
-	declare := func(name string, opts ...place.Option) place.Placed {
+	declare := func(name string, opts ...place.JobOption) place.Placed {
 		return place.Cron(name, "@every 10s", func(context.Context, time.Time) error { return nil }, opts...)
 	}
 	declare("omitted")

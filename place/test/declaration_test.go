@@ -3,7 +3,9 @@
 package place_test
 
 import (
+	"context"
 	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -31,31 +33,56 @@ func TestDifferentShardsAreRefused(t *testing.T) {
 	}
 }
 
-func TestUselessOptionsAreLogged(t *testing.T) {
-	needs.Time(t)
-	log := &logText{}
-	placed := place.Bundle(
-		place.Entities("fine", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Minute), place.ExpireAfter(time.Hour)),
-		place.Entities("kind", newPurse, place.Unsaved(), place.Shards(1), place.Prefer("n0@sim"), place.ExpireAfter(time.Hour)),
-		place.Singleton("single", newPurse, place.Saved(), place.SavedOnMove(), place.Idle(time.Minute), place.Takeover()),
-		place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("child", newPurse), place.Spread(route.Node), place.Near("absent"))))
-	withShop(t, 3, func(s *shop) {
-		want := []string{
-			`"option has no effect" name=kind option=Prefer`, `"option has no effect" name=kind option=ExpireAfter`,
-			`"options conflict" name=single option=Saved`, `"option has no effect" name=single option=Idle`,
-			`"option has no effect" name=single option=Takeover`, `"option has no effect" name=tree/child option=Spread`,
-			`"option has no effect" name=tree/child option=Near`,
+func TestUselessOptionsAreRefused(t *testing.T) {
+	kind := func(opts ...place.Option) place.Placed { return place.Entities("kind", newPurse, opts...) }
+	single := func(opts ...place.Option) place.Placed { return place.Singleton("single", newPurse, opts...) }
+	child := func(opts ...place.Option) place.Placed {
+		return place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("child", newPurse), opts...))
+	}
+	job := func(opts ...place.JobOption) place.Placed {
+		return place.Jobs("useless", func(context.Context, int) error { return nil }, opts...)
+	}
+	cron := place.Cron("useless", "0 2 * * *", func(context.Context, time.Time) error { return nil },
+		place.OnFailure(func(time.Time, error) scripted { return peek }))
+	withShop(t, 1, func(s *shop) {
+		for want, placed := range map[string]place.Placed{
+			`"kind": option Prefer has no effect`:       kind(place.Prefer("n0@sim")),
+			`"kind": option ExpireAfter has no effect`:  kind(place.Unsaved(), place.ExpireAfter(time.Hour)),
+			`"kind": option Idle has no effect`:         kind(place.Idle(0)),
+			`"kind": option MaxAttempts has no effect`:  kind(place.SavedOnMove(), place.MaxAttempts(3)),
+			`"kind": option Apart needs`:                kind(place.Apart(route.Node)),
+			`"kind": option Shards is given twice`:      kind(place.Shards(1), place.Shards(2)),
+			`"kind": option Saved is given twice`:       kind(place.Saved(newCabinet()), place.Saved(newCabinet())),
+			`"single": options Saved and Unsaved`:       single(place.Saved(), place.Unsaved()),
+			`"single": option Idle has no effect`:       single(place.Idle(time.Minute)),
+			`"single": option ExpireAfter has no`:       single(place.ExpireAfter(time.Second)),
+			`"single": option Takeover has no effect`:   single(place.Takeover()),
+			`"tree/child": option Spread has no effect`: child(place.Spread(route.Node)),
+			`the tree has no child "absent"`:            place.Bundle(child(place.Near("absent"))),
+			`"useless": option Limit has no effect`:     job(place.Limit(0)),
+			`"useless": option Role is given twice`:     job(place.Role("a"), place.Role("b")),
+			`"useless": option OnFailure has no effect`: cron,
+		} {
+			expectError(t, s.Update(0, placed), want)
 		}
-		for _, line := range want {
-			_, attrs, _ := strings.Cut(line, `" `)
-			if log.count(attrs+" ") != len(s.names) {
-				t.Errorf("not each node has logged %s", line)
-			}
+		// An option may repeat its value, and one that has a default replaces that.
+		must(t, s.Update(0,
+			kind(place.Transactional(), place.Transactional(), place.Shards(1), place.Shards(1), place.Apart(route.Node),
+				place.StartTimeout(0), place.ExpireAfter(time.Hour), place.MaxAttempts(3)),
+			single(place.Unsaved()), child(place.Unsaved()), job(place.MaxAttempts(3), place.Limit(1))))
+	})
+}
+
+func TestOptionsOfProcessesAndJobsHaveDifferentTypes(t *testing.T) {
+	forProcess, forJob := reflect.TypeFor[place.Option](), reflect.TypeFor[place.JobOption]()
+	for _, o := range []reflect.Type{forProcess, reflect.TypeFor[*place.KeyLog[int]](), reflect.TypeFor[*place.KeyIndex[int]]()} {
+		if o.AssignableTo(forJob) {
+			t.Errorf("Jobs accepts a %v", o)
 		}
-		if n := log.count("option has no effect") + log.count("options conflict"); n != len(want)*len(s.names) {
-			t.Errorf("%d warnings, want %d:\n%s", n, len(want)*len(s.names), &log.text)
-		}
-	}, log.option(), placed)
+	}
+	if forJob.AssignableTo(forProcess) {
+		t.Errorf("Entities accepts a %v", forJob)
+	}
 }
 
 // The last node of a rolling update drains although no other node declares all that it runs.

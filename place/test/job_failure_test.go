@@ -50,7 +50,7 @@ type failureReport struct {
 	at    time.Time
 }
 
-func (r *failureReports) option() place.Option {
+func (r *failureReports) option() place.JobOption {
 	return place.OnFailure(func(job string, err error) creditCent {
 		r.byJob.Store(job, failureReport{describeFailure(err), time.Now()})
 		return creditCent{}
@@ -150,7 +150,7 @@ func TestOnFailureHasTheDoubtOfACrash(t *testing.T) {
 func TestDeadlineEndsAJobWhateverItWaitsFor(t *testing.T) {
 	var reports failureReports
 	var lastStart atomic.Int64
-	declare := func(name string, run func(context.Context) error, opts ...place.Option) *place.Job[string] {
+	declare := func(name string, run func(context.Context) error, opts ...place.JobOption) *place.Job[string] {
 		return place.Jobs(name, func(ctx context.Context, _ string) error {
 			lastStart.Store(time.Now().UnixNano())
 			return run(ctx)

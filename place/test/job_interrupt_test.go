@@ -14,7 +14,7 @@ import (
 )
 
 func TestCancellationInterruptsJob(t *testing.T) {
-	for name, options := range map[string][]place.Option{
+	for name, options := range map[string][]place.JobOption{
 		"local":   nil,
 		"worker":  {place.Role("worker")},
 		"limited": {place.Limit(1)},

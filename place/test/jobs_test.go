@@ -44,7 +44,7 @@ func (e *events) expect(t *testing.T, want ...string) {
 	}
 }
 
-func (e *events) job(name string, opts ...place.Option) *place.Job[string] {
+func (e *events) job(name string, opts ...place.JobOption) *place.Job[string] {
 	return place.Jobs(name, func(_ context.Context, arg string) error { e.add(arg); return nil }, opts...)
 }
 

@@ -78,7 +78,7 @@ func TestWorkWaitsForBuildThatReadsTheState(t *testing.T) {
 		}
 		return nil
 	}}}
-	kind := build[pickyFund](place.Idle(time.Second))
+	kind := build[pickyFund]()
 	var done atomic.Int32
 	job := place.Jobs("visit", func(ctx context.Context, _ string) error {
 		return turnOf(ctx, kind.Of("ann"), func(*pickyFund, *banyan.Self) error {

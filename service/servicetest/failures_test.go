@@ -85,7 +85,7 @@ func inMailroom(t *testing.T, c *servicetest.Cluster, f func(*banyan.Self) error
 }
 
 func TestEachRoundHasAllRetries(t *testing.T) {
-	for _, limit := range []place.Option{place.MaxAttempts(2), place.RetryFor(time.Minute)} {
+	for _, limit := range []place.JobOption{place.MaxAttempts(2), place.RetryFor(time.Minute)} {
 		var runs atomic.Int32
 		job := place.Jobs("rounds", func(ctx context.Context, _ int) error {
 			n := int(runs.Add(1))

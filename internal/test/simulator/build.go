@@ -148,7 +148,7 @@ func construct[T any](ctx context.Context, self *banyan.Self) (*T, error) {
 // declareRich declares what depends on the shape. dropped is the form of the amount that the shape does not write.
 func declareRich[F fields[F], E any](w *world, b *build, header E, dropped string) {
 	declareKind := func(name string, given ...place.Option) *place.Kind[*Rich[F]] {
-		given = append(given, placeInternals.Defaults(place.Shards(defaultShards)))
+		given = append(given, placeInternals.DefaultShards(defaultShards))
 		if w.plan.retypes {
 			given = append(given, place.Drop(dropped))
 		}
@@ -261,7 +261,7 @@ func entriesOf[F fields[F]](list []place.Logged[Entry[F]]) (entries []entry) {
 func (w *world) declarePlain(b *build) {
 	s := w.scenario
 	declareKind := func(name string, given ...place.Option) {
-		given = append(given, placeInternals.Defaults(place.Shards(defaultShards)))
+		given = append(given, placeInternals.DefaultShards(defaultShards))
 		kind := place.Entities(name, construct[Plain], s.optionsOf(name, given...)...)
 		b.processes[name] = kindProcess(kind, originalHeader{})
 		w.add(b, name, kind)
@@ -274,7 +274,7 @@ func (w *world) declarePlain(b *build) {
 	newGate := func(ctx context.Context, self *banyan.Self) (*Gate, error) {
 		return &Gate{Machine: statem.In(0)}, nodeOf(self).construct(ctx, self)
 	}
-	gates := place.Entities(gate, newGate, s.optionsOf(gate, place.Transactional(), placeInternals.Defaults(place.Shards(defaultShards)))...)
+	gates := place.Entities(gate, newGate, s.optionsOf(gate, place.Transactional(), placeInternals.DefaultShards(defaultShards))...)
 	b.processes[gate] = kindProcess(gates, originalHeader{})
 	w.add(b, gate, gates)
 
@@ -293,9 +293,9 @@ func (w *world) declarePlain(b *build) {
 	w.add(b, desk, b.tree)
 }
 
-func (w *world) declareJob(b *build, name string, given ...place.Option) {
+func (w *world) declareJob(b *build, name string, given ...place.JobOption) {
 	run := func(ctx context.Context, m Message) error { return nodeOf(ctx).runJob(ctx, m) }
-	b.jobs[name] = place.Jobs(name, run, w.scenario.optionsOf(name, given...)...)
+	b.jobs[name] = place.Jobs(name, run, w.scenario.jobOptionsOf(name, given...)...)
 	w.add(b, name, b.jobs[name])
 }
 
@@ -308,7 +308,7 @@ func (w *world) declareWork(b *build) {
 	}))
 
 	for _, name := range []string{order, parcel} {
-		opts := []workflow.Option{workflow.Jobs(w.scenario.optionsOf(name)...)}
+		opts := []workflow.Option{workflow.Jobs(w.scenario.jobOptionsOf(name)...)}
 		if s, ok := w.scenario.setting(name, keepOption); ok {
 			opts = append(opts, workflow.Keep(s.D.std()))
 		}

@@ -19,7 +19,7 @@ import (
 // that are Counted.
 const sharedOption = "Shared"
 
-func sharedLimit(s Setting) place.Option {
+func sharedLimit(s Setting) place.JobOption {
 	if s.D > 0 {
 		return place.Shared("provider", place.Rate(s.N, s.D.std()))
 	}
@@ -28,7 +28,7 @@ func sharedLimit(s Setting) place.Option {
 
 // stepOptions returns the options of a step or an undo, other than its own undo.
 func (w *world) stepOptions(op *Op) []workflow.StepOption {
-	var asJob []place.Option
+	var asJob []place.JobOption
 	if limit, ok := w.sharedLimitOf(op); ok {
 		asJob = append(asJob, sharedLimit(limit))
 	}

@@ -126,7 +126,7 @@ func TestEverythingIsGenerated(t *testing.T) {
 	addWords(missing, allShapes...)
 	addWords(missing, allFlags...)
 	addWords(missing, allOutcomes...)
-	addWords(missing, slices.Collect(maps.Keys(options))...)
+	addWords(missing, optionNames()...)
 	onStore := func(s *Scenario, action string) string { return fmt.Sprintf("%s (engine: %v)", action, s.Engine) }
 	for _, action := range slices.Concat(slices.Collect(maps.Keys(faults)), slices.Collect(maps.Keys(commands))) {
 		for _, s := range []*Scenario{{}, {Engine: true}} {

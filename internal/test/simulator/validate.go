@@ -36,8 +36,14 @@ func (s *Scenario) validate() error {
 	errs = append(errs, oneOf("shape", s.First.Shape, allShapes))
 	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, consumer, mail, charge, payout, order, parcel, runsKind, jobsKind)
 	for _, setting := range s.Settings {
-		known := append(slices.Sorted(maps.Keys(options)), keepOption, gapsOption, "Cron")
+		known := append(optionNames(), keepOption, gapsOption, "Cron")
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))
+		if first, _ := s.setting(setting.On, setting.Option); first != setting { // place.Start would refuse it
+			errs = append(errs, fmt.Errorf("%s has the option %s twice", setting.On, setting.Option))
+		}
+	}
+	if s.sets(hub, "Takeover") && !s.sets(hub, "Prefer") { // place.Start would refuse it
+		errs = append(errs, errors.New("the option Takeover needs Prefer"))
 	}
 	actions := slices.Concat(slices.Sorted(maps.Keys(faults)), slices.Sorted(maps.Keys(commands)))
 	actions = slices.DeleteFunc(actions, s.lacks)
