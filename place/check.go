@@ -32,6 +32,9 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 		}
 	}
 	for _, x := range placed {
+		if err := checkOptions(x); err != nil {
+			report(placehook.Finding{Name: x.placed().name, Whole: true, Err: err})
+		}
 		switch x := x.(type) {
 		case interface{ kind() *entityKind }:
 			err = c.declaration(x.kind().d, x.kind().d.name, nil)
@@ -96,7 +99,7 @@ func (c *checker) declaration(d *declaration, name string, processes []string) e
 			refuse(wrongShards(d, recorded[len(recorded)-1]))
 		}
 	}
-	f, err := newFormat(d, name, entities, c.db, slog.New(findingHandler{warn}), warn)
+	f, err := newFormat(d, name, entities, c.db, slog.New(findingHandler{warn}))
 	if err != nil {
 		refuse(err)
 		return nil

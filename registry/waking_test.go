@@ -77,7 +77,7 @@ func (s *commands) wakeAll(t *testing.T, c *servicetest.Cluster, nodes int) {
 // relay is an entity that passes commands on.
 type relay struct {
 	Forwarded int
-	commands  *commands
+	commands  *commands `place:"-"`
 }
 
 type forward struct{}
@@ -131,7 +131,7 @@ type waiting struct {
 	begin  func(ctx context.Context, key string) error
 }
 
-func inJob(f func(context.Context, string) error, opts ...place.Option) waiting {
+func inJob(f func(context.Context, string) error, opts ...place.JobOption) waiting {
 	job := place.Jobs("command", f, opts...)
 	return waiting{job, func(ctx context.Context, key string) error { return job.Enqueue(ctx, key) }}
 }
@@ -180,7 +180,7 @@ func TestConnectionWakesWorkWithLongError(t *testing.T) {
 
 func TestConnectionWakesJobThroughCallee(t *testing.T) {
 	testWaking(t, func(s *commands) waiting {
-		relays := place.Entities("relay", func(context.Context, *banyan.Self) (*relay, error) { return &relay{commands: s}, nil })
+		relays := place.Entities("relay", func(context.Context, *banyan.Self) (*relay, error) { return &relay{commands: s}, nil }, place.Unsaved())
 		w := inJob(func(ctx context.Context, key string) error {
 			if _, err := banyan.Call(ctx, relays.Of(key), forward{}); err != nil {
 				return fmt.Errorf("relay: %w", err)
@@ -258,7 +258,7 @@ type (
 
 type orders struct {
 	Outcomes []outcome
-	job      *place.Job[string]
+	job      *place.Job[string] `place:"-"`
 }
 
 func (order) Call(o *orders, self *banyan.Self) (bool, error) { return true, o.job.Add(self, key) }

@@ -20,10 +20,10 @@ import (
 type cart struct {
 	Items int
 	Notes []int
-	key   string
-	where banyan.Atom
-	token uint64
-	bulk  []byte
+	key   string      `place:"-"`
+	where banyan.Atom `place:"-"`
+	token uint64      `place:"-"`
+	bulk  []byte      `place:"-"`
 }
 
 func newCart(ctx context.Context, self *banyan.Self) (*cart, error) {
@@ -200,7 +200,7 @@ func TestEntitiesSleep(t *testing.T) {
 
 // What does not start, or takes long, holds up nobody else.
 func TestEntityThatDoesNotStart(t *testing.T) {
-	carts := place.Entities("cart", newCart, place.Shards(1))
+	carts := place.Entities("cart", newCart, place.Unsaved(), place.Shards(1))
 	withShop(t, 3, func(s *shop) {
 		ctx := s.ctx("n0@sim")
 		go func() { _, _ = banyan.Call(ctx, carts.Of("slow"), addItems{1}, banyan.Timeout(time.Second)) }()

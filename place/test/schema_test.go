@@ -34,29 +34,30 @@ func (m badAlarm) Cast(s *alarmed, _ *banyan.Self) error { s.N = m.Until.hours; 
 func init() { place.RegisterReminder[badAlarm]("%bad_alarm") }
 
 func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
-	type hidden struct{ _ int }
+	type hidden struct{ n int }
 	type job struct{ Done chan bool }
 	type queue struct{ Jobs []job }
 	type byPointer struct{ Seen map[*int]bool }
 	withShop(t, 1, func(s *shop) {
 		for want, placed := range map[string]place.Placed{
 			"field Jobs[].Done: a chan bool cannot be saved": build[queue](),
-			"no exported field": place.Singleton("one", zeroState[hidden], place.Saved()),
+			"no exported field": place.Singleton("one", func(context.Context, *banyan.Self) (*hidden, error) {
+				return &hidden{n: 1}, nil
+			}, place.Saved()),
 			`child "worker": its state: state *place_test.queue cannot be saved`: place.Tree("tree", supervisor.OneForOne,
 				place.Child(supervisor.Worker("worker", zeroState[queue]), place.SavedOnMove())),
 			"has Snapshot but no Restore":                  build[writeOnly](),
 			"which Snapshot cannot save":                   build[snapshotOfMap](),
 			"field Seen[key]: a key with a *int":           build[byPointer](),
-			"field Orders: a place.Map needs place.Trans":  buildAs[ledger](place.SavedEvery(time.Second)),
+			"field Orders: a place.Map does not work with": buildAs[ledger](place.SavedEvery(time.Second)),
 			"field Orders: a place.Map needs the database": buildAs[ledger](place.Transactional(&memory{})),
 			"still has Cents":                              build[ledger](place.Drop("Cents")),
 			`reminder "%bad_alarm" (place_test.badAlarm) cannot be saved: field Until.hours`: build[alarmed](),
 		} {
 			expectError(t, s.Update(0, placed), want)
 		}
-		if err := s.Update(0, buildAs[byPointer](place.Saved())); err != nil {
-			t.Errorf("what an earlier release accepted: %v", err)
-		}
+		expectError(t, s.Update(0, buildAs[byPointer](place.Saved())), "a key with a *int")
+		expectError(t, s.Update(0, buildAs[alarmed](place.Saved())), "field Until.hours")
 	})
 }
 
