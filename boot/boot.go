@@ -54,6 +54,7 @@ const connectTime = 5 * time.Second
 // Start starts a node with cluster membership, the default scope of package pg, and a system monitor. It then
 // waits up to 5 seconds for connections to the members that it has found; those that fail are retried in the
 // background. Nodes that one user runs on one machine find each other without [Config.Join].
+// Start fails if the environment has a BANYAN_ variable that no part of Banyan reads.
 //
 // [cluster.Cluster.Node] returns the node. To shut down gracefully, call [cluster.Cluster.Drain] and then
 // [banyan.Node.Stop].
@@ -76,6 +77,9 @@ func (c Config) startOn(ctx context.Context, port int) (*cluster.Cluster, error)
 }
 
 func (c Config) start(ctx context.Context, name string, port int) (*cluster.Cluster, error) {
+	if err := setting.CheckVariables(os.Environ()); err != nil {
+		return nil, fmt.Errorf("%w (package boot takes its own settings from flags or Config)", err)
+	}
 	host := listen.Host(name)
 	membership, err := c.membership(host)
 	if err != nil {

@@ -5,6 +5,7 @@ package boot
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/banyan-go/banyan"
@@ -40,5 +41,12 @@ func TestExitOfFirstProcess(t *testing.T) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
 		})
+	}
+}
+
+func TestUnknownVariableStopsTheStart(t *testing.T) {
+	t.Setenv("BANYAN_DATA_DIR", t.TempDir())
+	if _, err := Start(t.Context(), Config{}); err == nil || !strings.Contains(err.Error(), "BANYAN_DATA_DIR") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -43,7 +43,8 @@ func writeTLSFiles(t *testing.T, dir string) string {
 	options := fmt.Sprintf(`{certfile, %[1]q}, {cacertfile, %[1]q}, {keyfile, %[2]q}, {verify, verify_peer}`,
 		write("cert.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})),
 		write("key.pem", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private})))
-	return write("tls.conf", fmt.Appendf(nil, "[{server, [%[1]s, {fail_if_no_peer_cert, true}]}, {client, [%[1]s]}].", options))
+	return write("tls.conf", fmt.Appendf(nil, "[{server, [%[1]s, {fail_if_no_peer_cert, true}]}, "+
+		"{client, [%[1]s, {server_name_indication, disable}]}].", options))
 }
 
 func TestTLS(t *testing.T) {

@@ -105,6 +105,9 @@ func (r *role) set(t any) error {
 		// inet_tls_dist's own compares the certificate with the peer's host, and so do we.
 		f, _ := value.(etf.Tuple)
 		is = len(f) == 3 && f[0] == etf.Atom("inet_tls_dist")
+	case "server_name_indication":
+		// OTP then skips its check of the peer's name. Ours stays, because it also works for IP addresses.
+		is = value == etf.Atom("disable")
 	default:
 		return fmt.Errorf("the option %s is not supported: remove it, or use TLS.Provider", name)
 	}

@@ -35,7 +35,7 @@ func TestRestoredServiceNamesItsParent(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	start := func(args ...string) *testNode {
-		return startNode(t, parts{}, alone(t, append(args, "-backup-dir", dir, "-backup-every", "1s", "-backup-keep", "100")...)...)
+		return startNode(t, parts{}, alone(t, append(args, "-http", free(t), "-backup-dir", dir, "-backup-every", "1s", "-backup-keep", "100")...)...)
 	}
 	await := func(n *testNode, index int) (d *backupset.Database) {
 		n.ready()

@@ -178,9 +178,6 @@ func variable(name string) string {
 	return "BANYAN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
-// isServiceLink reports whether BANYAN_PORT was set by Kubernetes, for a Service that happens to be named banyan.
-func isServiceLink(value string) bool { return strings.Contains(value, "://") }
-
 // swallowedVariable matches a value from a file of variables whose lines end in CR alone.
 var swallowedVariable = regexp.MustCompile(`\r\w+=`)
 
@@ -216,7 +213,7 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 			ok = setting.Clean(v) != ""
 		}
 		v = setting.Clean(v)
-		if !ok || c.sources[f.Name] != "" || !isSetting(f) || f.Name == "port" && isServiceLink(v) {
+		if !ok || c.sources[f.Name] != "" || !isSetting(f) || setting.IsServiceURL(source, v) {
 			return
 		}
 		c.sources[f.Name] = source
@@ -287,6 +284,30 @@ func (c *config) check() error {
 		errs = append(errs, fmt.Errorf("invalid -drain %v: use 0 or more", c.drain))
 	}
 	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver(), c.checkErlang(), c.checkAdminRole())...)
+}
+
+// checkUnused refuses the settings of a part that the program lacks.
+func (p *parts) checkUnused(c *config, getenv func(string) string) error {
+	var errs []error
+	for _, s := range []struct {
+		flag, option string
+		present      bool
+	}{
+		{"postgres", "postgres.Backend() of the module contrib/postgres", p.driver != nil},
+		{"postgres-lease", "postgres.Backend() of the module contrib/postgres", p.driver != nil},
+		{"tcp", "service.TCP", p.tcp != nil},
+	} {
+		if !s.present && getenv(variable(s.flag)) != "" {
+			errs = append(errs, fmt.Errorf("%s is set, but this program cannot use it: pass %s to service.Main, or unset it",
+				variable(s.flag), s.option))
+		}
+	}
+	// With -admin, the node can be probed. The files of "banyan new" set both, also for a worker without routes.
+	if p.http == nil && c.sources["http"] != "" && c.http != "" && c.admin == "" {
+		errs = append(errs, fmt.Errorf("%s is set, but the service has no routes, and would not listen: "+
+			"pass service.HTTP to service.Main, or use -admin for /health/ready and metrics", c.sources["http"]))
+	}
+	return errors.Join(errs...)
 }
 
 func (c *config) checkOperations() (errs []error) {

@@ -132,7 +132,7 @@ func (o *DialOptions) readEnvironment() (err error) {
 		return nil
 	}
 	for flag, port := range map[string]*int{"epmd": &o.EPMDPort, "port": &o.Port} {
-		if text := setting.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
+		if text := setting.Getenv(variable(flag)); text != "" && *port == 0 && !setting.IsServiceURL(variable("port"), text) {
 			*port, err = strconv.Atoi(text)
 			if err != nil {
 				return fmt.Errorf("%s=%s: want a port", variable(flag), text)

@@ -29,6 +29,9 @@ func (c *config) checkDriver() error {
 		return fmt.Errorf("%s is empty: give a URL, or leave it out to use the embedded database", c.sources["postgres"])
 	case c.lease < time.Second || c.lease > 10*time.Minute:
 		return fmt.Errorf("invalid -postgres-lease %v: use 1s to 10m", c.lease)
+	case c.postgres == "" && c.sources["postgres-lease"] != "":
+		return fmt.Errorf("%s has no effect without -postgres: give a URL, or leave it out to use the embedded database",
+			c.sources["postgres-lease"])
 	case c.postgres == "":
 		return nil
 	}

@@ -46,6 +46,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := c.checkLookalikes(); err != nil {
 		return err
 	}
+	unused, err := c.checkOtherData()
+	if err != nil {
+		return err
+	}
 	if err := c.makeDirectories(); err != nil {
 		return err
 	}
@@ -64,8 +68,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer outcome.LogTo(logqueue.Of(s.Node))()
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	if c.postgres == "" && c.warnOfOtherData(logqueue.Of(s.Node)) {
-		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
+	if len(unused) > 0 {
+		logqueue.Of(s.Node).Warn("data directory also has unused databases", "unused", unused, "using", c.dataDir(),
+			"remedy", "delete them if they are obsolete; until then, no backup expires")
+		c.backupKeep = math.MaxInt // if they have the real data, their backups must not be displaced
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.Refused
@@ -97,8 +103,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		}
 		stopHTTP = s.stopper(server, c.stopTimeout)
 		defer end(stopHTTP)
-	} else if c.sources["http"] != "" && c.admin == "" {
-		logqueue.Of(s.Node).Warn("-http is ignored: the service has no routes", "remedy", "set -admin for /health/ready and metrics")
 	}
 
 	if err := startScope(s.Node, pg.Default); err != nil {
@@ -195,9 +199,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 }
 
 func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier, w *damageWatch) (err error) {
-	if c.driver == nil && os.Getenv(variable("postgres")) != "" {
-		logqueue.Of(s.Node).Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
-	}
 	s.waitsFor("the other nodes", n)
 	defer warnOfStalledPod(logqueue.Of(s.Node), name, os.Getenv)()
 	if err := s.join(ctx, c.membership(name)); err != nil {

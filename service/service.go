@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/service/internal/admission"
@@ -196,7 +197,11 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 	if p.driver != nil {
 		c.addDriver(p.driver)
 	}
-	if err := c.read(args, os.LookupEnv); err != nil {
+	err := c.read(args, os.LookupEnv)
+	if err == nil && c.checkState == "" {
+		err = errors.Join(setting.CheckVariables(os.Environ()), p.checkUnused(c, setting.Getenv))
+	}
+	if err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return err
 		}

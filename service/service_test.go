@@ -156,7 +156,7 @@ func alone(t *testing.T, more ...string) []string {
 		t.Fatal(err)
 	}
 	_, port, _ := net.SplitHostPort(free(t))
-	return append([]string{"-data", dir, "-http", free(t), "-epmd", port, "-cookie-file", cookie}, more...)
+	return append([]string{"-data", dir, "-epmd", port, "-cookie-file", cookie}, more...)
 }
 
 // A start that fails leaves nothing behind: signals are the program's again.
@@ -273,13 +273,13 @@ func TestStartInUse(t *testing.T) {
 		{"-port " + portOf(l.Addr().String()), "set a different -port"},
 		{"-admin-auth " + file, "no users"},
 	} {
-		if err := Run(t.Context(), "second", alone(t, strings.Fields(c.args)...), routes); err == nil || !strings.Contains(err.Error(), c.want) {
+		if err := Run(t.Context(), "second", append(alone(t, "-http", free(t)), strings.Fields(c.args)...), routes); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.args, err)
 		}
 	}
 	args := alone(t)
 	err = Run(t.Context(), "twice", args, Start(func(context.Context, *Service) error {
-		return Run(t.Context(), "twice", append(args, "-http", free(t)))
+		return Run(t.Context(), "twice", args)
 	}))
 	if err == nil || !strings.Contains(err.Error(), "set a different -node") {
 		t.Error(err)
@@ -364,7 +364,7 @@ func TestWrongCookie(t *testing.T) {
 	}
 	done := errors.New("done")
 	err := Run(t.Context(), "secret", args, Start(func(ctx context.Context, _ *Service) error {
-		err := Run(ctx, "secret", append(args, "-node", "b@127.0.0.1", "-http", free(t), "-cookie-file", other))
+		err := Run(ctx, "secret", append(args, "-node", "b@127.0.0.1", "-data", t.TempDir(), "-cookie-file", other))
 		if err == nil || !strings.Contains(err.Error(), "-cookie-file") {
 			t.Error(err)
 		}

@@ -151,3 +151,33 @@ func TestUsersWithAnyLineEnding(t *testing.T) {
 		}
 	}
 }
+
+func TestEverySettingIsAKnownVariable(t *testing.T) {
+	c := newConfig("shop", nil, io.Discard)
+	c.addTCP()
+	c.addDriver(nil)
+	c.flags.VisitAll(func(f *flag.Flag) {
+		if err := setting.CheckVariables([]string{variable(f.Name) + "=1"}); (err == nil) != isSetting(f) {
+			t.Errorf("-%s: got %v: list the settings in internal/setting/variables.go", f.Name, err)
+		}
+	})
+}
+
+func TestIgnoredSettingStopsTheStart(t *testing.T) {
+	for entry, want := range map[string]string{
+		"BANYAN_DATA_DIR=/data":            "did you mean BANYAN_DATA?",
+		"BANYAN_POSTGRES=postgres:///shop": "pass postgres.Backend()",
+		"BANYAN_POSTGRES_LEASE=5s":         "pass postgres.Backend()",
+		"BANYAN_TCP=127.0.0.1:0":           "pass service.TCP",
+		"BANYAN_HTTP=127.0.0.1:0":          "pass service.HTTP",
+	} {
+		t.Run(entry, func(t *testing.T) {
+			name, value, _ := strings.Cut(entry, "=")
+			t.Setenv(name, value)
+			err := Run(t.Context(), "shop", []string{"-print-config"})
+			if status(err, io.Discard) != 2 || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
+}

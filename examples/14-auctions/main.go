@@ -11,6 +11,7 @@
 // As three nodes, each in a terminal of its own:
 //
 //	export BANYAN_NODES=a@127.0.0.1,b@127.0.0.1,c@127.0.0.1 BANYAN_MEET=/tmp/auctions
+//	export BANYAN_DATA=/tmp/auctions-cluster
 //	go run ./examples/14-auctions -node a@127.0.0.1 -http 127.0.0.1:8001
 //	go run ./examples/14-auctions -node b@127.0.0.1 -http 127.0.0.1:8002
 //	go run ./examples/14-auctions -node c@127.0.0.1 -http 127.0.0.1:8003

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package setting reads settings as people type them, and checks the permissions of credential files.
+// Package setting reads settings as people type them, refuses unknown variables, and checks the permissions of
+// credential files.
 //
 //	nodes := setting.Nodes(setting.Getenv("BANYAN_NODES"))
 //

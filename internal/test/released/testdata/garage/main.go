@@ -248,7 +248,7 @@ func main() {
 	up := make(chan *service.Service, 3)
 	var nodes sync.WaitGroup
 	for _, name := range []string{"a", "b", "c"} {
-		args := []string{"-node", name + "@127.0.0.1", "-nodes", "a@127.0.0.1,b@127.0.0.1,c@127.0.0.1", "-data", dir, "-http", "127.0.0.1:0",
+		args := []string{"-node", name + "@127.0.0.1", "-nodes", "a@127.0.0.1,b@127.0.0.1,c@127.0.0.1", "-data", dir,
 			"-meet", filepath.Join(tmp, "meet"), "-cookie-file", filepath.Join(tmp, "cookie"), "-epmd", epmd, "-drain", "0"}
 		if len(os.Args) > 3 {
 			args = append(args, "-restore", os.Args[3])
