@@ -4,6 +4,7 @@ package introspect
 
 import (
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/observerlink"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -30,6 +31,9 @@ func init() {
 	banyan.RegisterCall[noteQuery]("")
 	banyan.RegisterCall[latencyQuery]("")
 	banyan.RegisterCall[registeredQuery]("")
+	banyan.RegisterCall[observerLinksQuery]("")
+	banyan.RegisterType[observerLinks]()
+	banyan.RegisterType[observerlink.Link]()
 	banyan.RegisterType[Histories]()
 	banyan.RegisterType[History]()
 	banyan.RegisterType[sysmon.History]()

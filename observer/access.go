@@ -11,8 +11,6 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/banyan-go/banyan/internal/proxy"
 )
 
 // Role is a user's level of access.
@@ -37,8 +35,8 @@ func (r Role) String() string {
 	return [...]string{"nobody", "viewer", "inspector", "operator"}[min(r, Operator)]
 }
 
-// User is an account that can access the observer from any machine. The user enters Secret on the login page, or sends
-// it in the header "Authorization: Bearer SECRET".
+// User is an account that can access the observer. The user enters Secret on the login page, or sends it in
+// the header "Authorization: Bearer SECRET".
 type User struct {
 	Name   string
 	Secret string // at least 16 characters
@@ -55,7 +53,6 @@ const (
 	minSecret   = 16
 	maxSessions = 1000
 	sessionTime = 12 * time.Hour
-	cookieName  = "banyan_observer"
 )
 
 // sessions are those who have given their secret.
@@ -98,33 +95,39 @@ func (o *Observer) who(r *http.Request) (v visitor, why string) {
 		name, role := f(r)
 		return visitor{name, role}, "Access denied."
 	}
-	if len(o.opts.Users) > 0 {
-		if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-			return o.bySecret(secret), "Incorrect secret."
+	if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
+		return o.bySecret(secret), o.incorrectSecret()
+	}
+	if c, err := r.Cookie(cookieName(r)); err == nil {
+		if v, ok := o.sessions.find(c.Value, time.Now()); ok {
+			return v, ""
 		}
-		if c, err := r.Cookie(cookieName); err == nil {
-			if v, ok := o.sessions.find(c.Value, time.Now()); ok {
-				return v, ""
-			}
-		}
-		return visitor{}, "Enter your secret to log in."
 	}
-	if !isLoopback(r.RemoteAddr) || !localAddr(r) {
-		return visitor{}, "This observer has no users, so it accepts only local requests. " + o.remedies.addUsers
+	if o.secret != "" {
+		return visitor{}, "Log in with the observer's secret. " + whereTheLinkIs
 	}
-	if proxy.Forwarded(r) {
-		return visitor{}, "This request came through a proxy, and this observer has no users. " + o.remedies.addUsers
+	return visitor{}, "Enter your secret to log in."
+}
+
+const whereTheLinkIs = `Open the link that the node has printed in its terminal, or run "banyan observer" to get it.`
+
+func (o *Observer) incorrectSecret() string {
+	if o.secret != "" {
+		return "Incorrect secret. It changes when the node restarts. " + whereTheLinkIs
 	}
-	if !localHost(r.Host) {
-		return visitor{}, "Open this page at 127.0.0.1 or localhost. Other host names are refused to prevent DNS rebinding."
-	}
-	return visitor{"a local user", max(o.opts.Local, Viewer)}, ""
+	return "Incorrect secret."
+}
+
+// cookieName includes the port, because a browser shares cookies among the ports of a host.
+func cookieName(r *http.Request) string {
+	_, port, _ := net.SplitHostPort(r.Host) // "" for the default port
+	return "banyan_observer" + port
 }
 
 func (o *Observer) bySecret(secret string) visitor {
 	given := sha256.Sum256([]byte(secret))
 	found := visitor{}
-	for _, u := range o.opts.Users {
+	for _, u := range o.users {
 		want := sha256.Sum256([]byte(u.Secret))
 		if subtle.ConstantTimeCompare(given[:], want[:]) == 1 && len(u.Secret) >= minSecret {
 			found = visitor{u.Name, u.Role}
@@ -133,42 +136,18 @@ func (o *Observer) bySecret(secret string) visitor {
 	return found
 }
 
-// isLoopback reports whether an address is one of this machine only.
-func isLoopback(addr string) bool {
-	host, _, err := net.SplitHostPort(addr)
-	if err != nil {
-		host = addr
-	}
-	ip := net.ParseIP(host)
-	return ip != nil && ip.IsLoopback()
-}
-
-// localAddr reports whether the request came to an address of this machine only, where the server tells.
-func localAddr(r *http.Request) bool {
-	a, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr)
-	return !ok || isLoopback(a.String())
-}
-
-// localHost reports whether a request names this machine.
-func localHost(host string) bool {
-	if h, _, err := net.SplitHostPort(host); err == nil {
-		host = h
-	}
-	return host == "localhost" || isLoopback(strings.Trim(host, "[]"))
-}
-
 // hasLogin reports whether visitors log in with a secret.
-func (o *Observer) hasLogin() bool { return len(o.opts.Users) > 0 && o.opts.Authenticate == nil }
+func (o *Observer) hasLogin() bool { return o.opts.Authenticate == nil }
 
 // login takes a secret, and gives a cookie for it.
 func (o *Observer) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
 	v := o.bySecret(r.PostFormValue("secret"))
 	if v.role == Nobody {
-		o.refuse(w, r, "Incorrect secret.")
+		o.refuse(w, r, o.incorrectSecret())
 		return
 	}
-	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: o.sessions.open(v, time.Now()), Path: o.opts.Prefix + "/", HttpOnly: true, Secure: r.TLS != nil,
+	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: o.sessions.open(v, time.Now()), Path: o.opts.Prefix + "/", HttpOnly: true, Secure: r.TLS != nil,
 		SameSite: http.SameSiteStrictMode, MaxAge: int(sessionTime / time.Second)})
 	http.Redirect(w, r, o.opts.Prefix+"/", http.StatusSeeOther)
 }

@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -182,7 +183,9 @@ func view(t *testing.T, s *observer.Server, viewers int) {
 		wg.Go(func() {
 			for range *costTurn / costPeriod {
 				next := time.After(costPeriod)
-				r, err := http.Get(s.URL() + page + "live=1")
+				request, _ := http.NewRequest("GET", s.URL()+page+"live=1", nil) // the URL is valid
+				request.Header.Set("Authorization", "Bearer "+strings.TrimPrefix(s.Link(), s.URL()+"#secret="))
+				r, err := http.DefaultClient.Do(request)
 				if err != nil {
 					t.Error(err)
 					return
@@ -220,6 +223,6 @@ func TestCrowded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fmt.Println("open", s.URL())
+	fmt.Println("open", s.Link())
 	<-time.After(*crowded)
 }

@@ -20,8 +20,10 @@
 // payloads and actions an Operator. Likewise, an Inspector sees the steps and errors of workflow runs, and only an
 // Operator their inputs, signals and results.
 //
-// Local requests need no password and have the Viewer role, unless [Options.Local] grants more. Remote requests are
-// refused unless [Options.Users] or [Options.Authenticate] is set.
+// Every request needs a secret, also on a loopback address, where the clients of a proxy look like local ones. By
+// default the observer creates a random one, which gives the role of [Options.Local]. A link with it is printed if the
+// program runs in a terminal, and never logged. "banyan observer" and [Server.Link] return it too. For personal
+// accounts, set [Options.Users] or [Options.Authenticate].
 //
 // Every action must be confirmed, and is logged and recorded as an event on the node of the process. Moves and the
 // actions of a [Sheet] are logged on the node that is queried. No request makes the observer connect to a node outside

@@ -56,7 +56,7 @@ func TestEntitiesOfALargeCluster(t *testing.T) {
 	says(t, h, "/entities", 200, "a@host did not report the lag")
 	says(t, h, "/entities?hot=1", 200, "bestseller")
 	says(t, h, "/dead-letters", 200, "Only 100 are shown")
-	if strings.Contains(request(h, "GET", "/entities?hot=1", here, nil).Body.String(), "data-live") {
+	if strings.Contains(request(h, "GET", "/entities?hot=1", withLink, nil).Body.String(), "data-live") {
 		t.Error("the page repeats the measurement")
 	}
 }
@@ -72,7 +72,7 @@ func TestEntitiesNeedASource(t *testing.T) {
 	n := banyantest.Node(t)
 	for _, s := range []introspect.Storage{nil, shelf{}} {
 		h := New(n, Options{Local: Operator, Storage: s})
-		if strings.Contains(request(h, "GET", "/tree", here, nil).Body.String(), "/entities") {
+		if strings.Contains(request(h, "GET", "/tree", withLink, nil).Body.String(), "/entities") {
 			t.Errorf("the menu has Entities with the storage %T", s)
 		}
 		for _, path := range []string{"/entities", "/keys", "/entity", "/dead-letters", "/job-queues", "/act?do=retry&letter=x"} {

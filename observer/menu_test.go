@@ -32,7 +32,7 @@ func TestMenuGroups(t *testing.T) {
 				}
 			}
 		}
-		body := request(New(n, options), "GET", "/tree", here, nil).Body.String()
+		body := request(New(n, options), "GET", "/tree", withLink, nil).Body.String()
 		nav := regexp.MustCompile(`(?s)<nav.*</nav>`).FindString(body)
 		got := strings.Join(strings.Fields(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(nav, " ")), " ")
 		if got != want {
@@ -64,7 +64,7 @@ func TestMenuMarksTheCurrentPage(t *testing.T) {
 		"/o/process?pid=nobody": `href="/o/processes" aria-current="true"`,
 		"/o/node?name=nobody":   "",
 	} {
-		body := request(h, "GET", path, here, nil).Body.String()
+		body := request(h, "GET", path, withLink, nil).Body.String()
 		got := strings.Join(marked.FindAllString(body, -1), ", ")
 		if got != want {
 			t.Errorf("%s marks %q, want %q", path, got, want)

@@ -4,6 +4,7 @@ package observer
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"html/template"
@@ -16,10 +17,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/observerlink"
 	"github.com/banyan-go/banyan/introspect"
 )
 
-// Options configures an [Observer]. The zero value gives local requests the [Viewer] role, and refuses all others.
+// Options configures an [Observer]. With the zero value, only a request with the observer's random secret has access,
+// as a [Viewer].
 type Options struct {
 	// Title is the title of the pages. The default is the node's name.
 	Title string
@@ -30,11 +33,10 @@ type Options struct {
 	// Storage shows the rows of database tables, placed processes, entities, jobs and workflows: see package
 	// introspect/storage. The status and the list of tables of a database are shown without it.
 	Storage introspect.Storage
-	// Local is the role of requests from this machine when neither Users nor Authenticate is set. The default is
+	// Local is the role that [Observer.Secret] gives, when neither Users nor Authenticate is set. The default is
 	// [Viewer].
 	Local Role
-	// Users lists the accounts that may connect, from any machine. If there are any, local requests need a secret
-	// too.
+	// Users lists the accounts that have access. If there are any, the observer has no secret of its own.
 	Users []User
 	// Authenticate, if set, identifies the user of each request, and Users is ignored. Return [Nobody] to refuse a
 	// request.
@@ -62,6 +64,8 @@ type Observer struct {
 	node     *banyan.Node
 	opts     Options
 	remedies remedies
+	secret   string // "" with Users or Authenticate
+	users    []User // those of opts, or the holder of secret
 	mux      *http.ServeMux
 	sessions sessions
 	pages    cache
@@ -76,8 +80,21 @@ type Observer struct {
 	featureCache featureCache
 }
 
-// New returns an Observer to mount in an existing HTTP server. To serve it on its own listener, use [Start].
-func New(node *banyan.Node, o Options) *Observer { return newObserver(node, o, optionRemedies) }
+// New returns an Observer to mount in an existing HTTP server. To serve it on its own listener, use [Start]. If the
+// program runs in a terminal, New prints the link with the secret there, with a placeholder for the server's address.
+func New(node *banyan.Node, o Options) *Observer {
+	v := newObserver(node, o, optionRemedies)
+	observerlink.Publish(node, v.link(""))
+	return v
+}
+
+// Secret returns the observer's random secret, or "" if [Options.Users] or [Options.Authenticate] is set. To log in,
+// append "#secret=SECRET" to the URL of a page, or send the header "Authorization: Bearer SECRET". Do not log it.
+func (o *Observer) Secret() string { return o.secret }
+
+func (o *Observer) link(address string) observerlink.Link {
+	return observerlink.Link{Address: address, Prefix: o.opts.Prefix, Secret: o.secret}
+}
 
 func newObserver(node *banyan.Node, o Options, r remedies) *Observer {
 	o.Prefix = strings.TrimSuffix(o.Prefix, "/")
@@ -85,6 +102,11 @@ func newObserver(node *banyan.Node, o Options, r remedies) *Observer {
 		o.Title = string(node.Name())
 	}
 	v := &Observer{node: node, opts: o, remedies: r, view: introspect.Through(o.Through...), mux: http.NewServeMux()}
+	v.users = o.Users
+	if len(o.Users) == 0 && o.Authenticate == nil {
+		v.secret = rand.Text()
+		v.users = []User{{Name: "the holder of the link", Secret: v.secret, Role: max(o.Local, Viewer)}}
+	}
 	v.entities = entityview.Of(o.Storage)
 	v.routes()
 	return v
@@ -109,27 +131,21 @@ func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 type Server struct {
 	http   *http.Server
 	url    string
+	link   observerlink.Link
 	cancel context.CancelFunc
 	once   sync.Once
 	done   chan struct{}
 	err    error // of serving, before done is closed
 }
 
-// ErrOpen is returned by [Start] when other machines could reach the address, and neither [Options.Users] nor
-// [Options.Authenticate] is set.
-var ErrOpen = errors.New("the address is reachable from other machines, and no users are configured: set Options.Users or Options.Authenticate, or listen on 127.0.0.1")
-
 // Start listens on the TCP address addr, and serves an Observer in the background until the node stops or
-// [Server.Close] is called. It returns [ErrOpen] if addr is not a loopback address and no authentication is configured,
-// and an error if a user's secret is too short.
+// [Server.Close] is called. If the program runs in a terminal, Start prints [Server.Link] there. It returns an error if
+// a user's secret is too short.
 func Start(node *banyan.Node, addr string, o Options) (*Server, error) {
 	return start(node, addr, o, optionRemedies)
 }
 
 func start(node *banyan.Node, addr string, o Options, r remedies) (*Server, error) {
-	if !localHost(addr) && len(o.Users) == 0 && o.Authenticate == nil {
-		return nil, fmt.Errorf("observer at %s: %w", addr, ErrOpen)
-	}
 	for _, u := range o.Users {
 		if len(u.Secret) < minSecret {
 			return nil, fmt.Errorf("observer: the secret of %q is too short: want at least %d characters", u.Name, minSecret)
@@ -144,8 +160,11 @@ func start(node *banyan.Node, addr string, o Options, r remedies) (*Server, erro
 	s := &Server{url: "http://" + l.Addr().String() + h.opts.Prefix + "/", cancel: cancel, done: make(chan struct{})}
 	s.http = &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
 		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, BaseContext: func(net.Listener) context.Context { return ctx }}
+	s.link = h.link(l.Addr().String())
+	unpublish := observerlink.Publish(node, s.link)
 	go func() {
 		defer close(s.done)
+		defer unpublish()
 		s.err = s.http.Serve(l)
 	}()
 	node.AtStop(func(context.Context) { _ = s.Close() })
@@ -154,6 +173,9 @@ func start(node *banyan.Node, addr string, o Options, r remedies) (*Server, erro
 
 // URL returns the base URL of the pages, such as "http://127.0.0.1:4040/".
 func (s *Server) URL() string { return s.url }
+
+// Link returns a URL that logs a browser in: it includes [Observer.Secret], if there is one. Do not log it.
+func (s *Server) Link() string { return s.link.URL("127.0.0.1") }
 
 // Close stops the server. It cancels all requests, waits up to a second for them to return, and then closes their
 // connections. It can be called more than once.

@@ -4,9 +4,9 @@ package observer
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net/http"
+	"net/http/cookiejar"
 	"net/http/httptest"
 	"net/url"
 	"strings"
@@ -37,6 +37,9 @@ func node(t *testing.T) (*banyan.Node, banyan.PID) {
 func request(h http.Handler, method, path, from string, form url.Values, header ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, "http://127.0.0.1:4040"+path, strings.NewReader(form.Encode()))
 	r.RemoteAddr = from
+	if from == withLink {
+		r.Header.Set("Authorization", "Bearer "+h.(interface{ Secret() string }).Secret())
+	}
 	if method == "POST" {
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	}
@@ -52,8 +55,9 @@ func request(h http.Handler, method, path, from string, form url.Values, header 
 }
 
 const (
-	here  = "127.0.0.1:1234"
-	there = "192.0.2.7:1234"
+	withLink = "127.0.0.1:1235" // a client that sends the observer's own secret
+	here     = "127.0.0.1:1234"
+	there    = "192.0.2.7:1234"
 )
 
 func TestEveryPage(t *testing.T) {
@@ -69,12 +73,12 @@ func TestEveryPage(t *testing.T) {
 		case "table", "rows", "entities", "keys", "entity", "dead-letters", jobsPath, runsPath, runPath:
 			continue // there is none
 		}
-		if w := request(h, "GET", path, here, nil); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Cannot show") {
+		if w := request(h, "GET", path, withLink, nil); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Cannot show") {
 			t.Errorf("%s: %d\n%s", path, w.Code, w.Body)
 		}
 	}
 	for path, want := range map[string]string{"/see/process?pid=7": "Invalid pid", "/see/node?name=x": "Node not found", "/see/table?node=&name=x": "Table not found"} {
-		if w := request(h, "GET", path, here, nil); w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), want) {
+		if w := request(h, "GET", path, withLink, nil); w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d\n%s", path, w.Code, w.Body)
 		}
 	}
@@ -96,11 +100,13 @@ func TestRoles(t *testing.T) {
 		code         int
 		has, hasNot  string
 	}{
-		{"from here", open, "GET", process, here, nil, 200, "till", "swordfish"},
-		{"from elsewhere", open, "GET", process, there, nil, 403, "only local requests", "till"},
-		{"by a foreign name", open, "GET", process, here, []string{"Host", "evil.example"}, 403, "127.0.0.1 or localhost", "till"},
-		{"through a proxy here", open, "GET", process, here, []string{"X-Forwarded-For", "192.0.2.7"}, 403, "through a proxy", "till"},
-		{"a viewer from here kills", open, "POST", "/act", here, nil, 403, "requires the role operator", ""},
+		{"with the link", open, "GET", process, withLink, nil, 200, "till", "swordfish"},
+		{"with the link, from elsewhere", open, "GET", process, there, []string{"Authorization", "Bearer " + open.Secret()}, 200, "till", "swordfish"},
+		{"from here", open, "GET", process, here, nil, 403, "banyan observer", "till"},
+		{"from elsewhere", open, "GET", process, there, nil, 403, "banyan observer", open.Secret()},
+		{"with another observer's link", open, "GET", process, here, []string{"Authorization", "Bearer " + New(n, Options{}).Secret()}, 403, "restarts", "till"},
+		{"with an empty secret", closed, "GET", process, withLink, nil, 403, "Your secret", "till"},
+		{"the holder of the link kills", open, "POST", "/act", withLink, nil, 403, "requires the role operator", ""},
 		{"without a secret", closed, "GET", process, here, nil, 403, "Your secret", "till"},
 		{"with a wrong one", closed, "GET", process, there, []string{"Authorization", "Bearer nothing"}, 403, "Your secret", "till"},
 		{"a viewer", closed, "GET", process, there, []string{"Authorization", "Bearer " + users[0].Secret}, 200, "requires the inspector role", "swordfish"},
@@ -131,14 +137,18 @@ func TestRoles(t *testing.T) {
 
 func TestServer(t *testing.T) {
 	n, _ := node(t)
-	if _, err := Start(n, "0.0.0.0:0", Options{}); !errors.Is(err, ErrOpen) {
-		t.Fatalf("it listens to everybody: %v", err)
-	}
 	s, err := Start(n, "127.0.0.1:0", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := http.Get(s.URL() + "?live=1")
+	jar, _ := cookiejar.New(nil) // it never fails
+	browser := &http.Client{Jar: jar}
+	login, err := browser.PostForm(s.URL()+"login", url.Values{"secret": {strings.TrimPrefix(s.Link(), s.URL()+"#secret=")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	login.Body.Close()
+	r, err := browser.Get(s.URL() + "?live=1")
 	if err != nil {
 		t.Fatal(err)
 	}

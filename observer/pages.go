@@ -217,7 +217,7 @@ func (p page) pause(q url.Values) time.Duration {
 func (o *Observer) write(w http.ResponseWriter, code int, f frame) {
 	f.Cluster, f.Prefix = o.opts.Title, o.opts.Prefix
 	f.Remedy = o.roleRemedy()
-	f.HasLogin = o.hasLogin()
+	f.HasLogin = o.hasLogin() && o.secret == ""
 	var b bytes.Buffer
 	if err := templates["overview"].ExecuteTemplate(&b, "layout", f); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -342,7 +342,7 @@ func jsonError(code int, why string) made {
 	return made{body: template.HTML(b), code: code}
 }
 
-// refuse asks for a secret, where there are users.
+// refuse asks for a secret, unless the program authenticates.
 func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
 	in := input{Data: trouble{What: "Access denied", Why: why}}
 	var b bytes.Buffer
@@ -354,6 +354,6 @@ func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
 func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, what, why string) {
 	var b bytes.Buffer
 	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: o.opts.Prefix, Data: trouble{What: what, Why: why}}) // it is made of text
-	login := code == http.StatusForbidden && o.hasLogin()
+	login := code == http.StatusForbidden && o.hasLogin() && o.secret == ""
 	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: []menuGroup{{Pages: pages[:1]}}, Login: login})
 }

@@ -37,7 +37,7 @@ func BenchmarkPages(b *testing.B) {
 			for b.Loop() {
 				o.pages.forget()
 				began := time.Now()
-				if w := request(o, "GET", "/"+address, here, nil, "Accept-Encoding", "gzip"); w.Code != http.StatusOK {
+				if w := request(o, "GET", "/"+address, withLink, nil, "Accept-Encoding", "gzip"); w.Code != http.StatusOK {
 					b.Fatal(w.Code)
 				}
 				worst = max(worst, time.Since(began))

@@ -25,7 +25,7 @@ import (
 
 func says(t *testing.T, h http.Handler, path string, code int, text string) {
 	t.Helper()
-	if w := request(h, "GET", path, here, nil); w.Code != code || !strings.Contains(w.Body.String(), text) {
+	if w := request(h, "GET", path, withLink, nil); w.Code != code || !strings.Contains(w.Body.String(), text) {
 		t.Errorf("%s: %d, want %d with %q:\n%s", path, w.Code, code, text, w.Body)
 	}
 }
@@ -61,13 +61,13 @@ func TestFirstVisit(t *testing.T) {
 		for _, page := range []string{"/", "/processes", "/tree"} {
 			size := 0
 			for _, path := range []string{page, page + "?live=1", "/files/observer.css", "/files/observer.js", "/files/icon.svg"} {
-				w := request(h, "GET", path, here, nil, "Accept-Encoding", "br, gzip")
+				w := request(h, "GET", path, withLink, nil, "Accept-Encoding", "br, gzip")
 				size += w.Body.Len()
 				z, err := gzip.NewReader(w.Body)
 				if err != nil {
 					t.Fatal(path, err)
 				}
-				plain := request(h, "GET", path, here, nil, "Accept-Encoding", "gzip;q=0")
+				plain := request(h, "GET", path, withLink, nil, "Accept-Encoding", "gzip;q=0")
 				if b, err := io.ReadAll(z); err != nil || w.Code != http.StatusOK || string(b) != plain.Body.String() {
 					t.Errorf("%s: %d, %v", path, w.Code, err)
 				}
@@ -80,14 +80,23 @@ func TestFirstVisit(t *testing.T) {
 	})
 }
 
+// wrapped is an observer behind a middleware.
+type wrapped struct {
+	http.Handler
+	o *Observer
+}
+
+func (w wrapped) Secret() string { return w.o.Secret() }
+
 // What the program gives may panic or hang, and its middleware may be unable to flush. Pages are answered all the same.
 func TestProgramsOwnParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
-		h := http.TimeoutHandler(New(banyantest.Node(t), Options{Storage: struct{ introspect.Storage }{}, Sheets: []Sheet{
+		o := New(banyantest.Node(t), Options{Storage: struct{ introspect.Storage }{}, Sheets: []Sheet{
 			{Path: "panics", Show: func(context.Context) (template.HTML, error) { panic("no paper") }},
 			{Path: "hangs", Show: func(context.Context) (template.HTML, error) { calls.Add(1); <-t.Context().Done(); return "", nil }},
-		}}), time.Minute, "")
+		}})
+		h := wrapped{http.TimeoutHandler(o, time.Minute, ""), o}
 		says(t, h, "/panics", 500, "no paper")
 		says(t, h, "/hangs", 504, "has not returned")
 		says(t, h, "/hangs", 504, "has not returned")

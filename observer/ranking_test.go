@@ -40,7 +40,7 @@ func TestProcessesOverAWindow(t *testing.T) {
 					In   float64
 				}
 			}
-			w := request(h, "GET", path+"&format=json", here, nil)
+			w := request(h, "GET", path+"&format=json", withLink, nil)
 			if err := json.Unmarshal(w.Body.Bytes(), &page); err != nil || len(page.Rows) < 3 {
 				t.Fatal(err, w.Body)
 			}

@@ -5,25 +5,23 @@ package observer
 import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/observerlink"
 )
 
 // remedies tell a visitor how to get access. They name the settings through which the observer was configured.
 type remedies struct {
-	local    string // for a higher role while there are no users
-	user     string // for a higher role among the users
-	addUsers string
+	local string // for a higher role while there are no users
+	user  string // for a higher role among the users
 }
 
 var (
 	optionRemedies = remedies{
-		local:    "On your own machine, set Local to observer.Operator in the observer's Options.",
-		user:     "Log in as a user who has that role in Options.Users.",
-		addUsers: "Set Options.Users or Options.Authenticate.",
+		local: "On your own machine, set Local to observer.Operator in the observer's Options.",
+		user:  "Log in as a user who has that role in Options.Users.",
 	}
 	flagRemedies = remedies{
-		local:    "On your own machine, restart the service with -admin-role operator. In production, use -admin-auth.",
-		user:     "Log in as a user who has that role in the file of -admin-auth.",
-		addUsers: "Start the service with -admin-auth FILE.",
+		local: "On your own machine, restart the service with -admin-role operator. In production, use -admin-auth.",
+		user:  "Log in as a user who has that role in the file of -admin-auth.",
 	}
 )
 
@@ -47,6 +45,11 @@ type grant = friend.Grant[internals]
 // NewForService is New for options that come from the flags of package service.
 func (internals) NewForService(node *banyan.Node, o Options) *Observer {
 	return newObserver(node, o, flagRemedies)
+}
+
+// Publish announces the link of an observer from NewForService that is served at an address.
+func (internals) Publish(o *Observer, address string) (remove func()) {
+	return observerlink.Publish(o.node, o.link(address))
 }
 
 // StartForService is Start for such options.

@@ -37,7 +37,7 @@ func TestAddressMakesNoLink(t *testing.T) {
 			says(t, h, path, http.StatusNotFound, "is not a Banyan node in this cluster")
 			page, query, _ := strings.Cut(path, "?")
 			form, _ := url.ParseQuery(query)
-			request(h, "POST", page, here, form)
+			request(h, "POST", page, withLink, form)
 			<-time.After(time.Minute)
 			if slices.Contains(a.BanyanNodes(), "stranger@sim") {
 				t.Errorf("%s: the node has made a link", path)
@@ -54,9 +54,9 @@ func TestHungSheetLeavesOtherPages(t *testing.T) {
 		defer close(over)
 		h := New(n, Options{Sheets: []Sheet{{Path: "own", Title: "Own", Show: func(context.Context) (template.HTML, error) { <-over; return "", nil }}}})
 		for i := range 10 * maxMaking {
-			request(h, "GET", fmt.Sprint("/own?x=", i), here, nil)
+			request(h, "GET", fmt.Sprint("/own?x=", i), withLink, nil)
 		}
-		if w := request(h, "GET", "/", here, nil); w.Code != http.StatusOK {
+		if w := request(h, "GET", "/", withLink, nil); w.Code != http.StatusOK {
 			t.Errorf("the overview: %d", w.Code)
 		}
 	})
@@ -75,9 +75,9 @@ func TestHungPageIsMadeAgain(t *testing.T) {
 			}
 			return "fine", nil
 		}}}})
-		request(h, "GET", "/own", here, nil)
+		request(h, "GET", "/own", withLink, nil)
 		<-time.After(time.Hour)
-		if w := request(h, "GET", "/own", here, nil); w.Code != http.StatusOK {
+		if w := request(h, "GET", "/own", withLink, nil); w.Code != http.StatusOK {
 			t.Errorf("an hour later: %d", w.Code)
 		}
 	})
@@ -105,7 +105,7 @@ func TestSlowMoveIsLogged(t *testing.T) {
 		n, _ := node(t)
 		m := sysmon.Start(n)
 		h := New(n, Options{Local: Operator, Storage: slowStorage{}})
-		w := request(h, "POST", "/act", here, url.Values{"do": {"move"}, "placed": {"till"}, "node": {string(n.Name())}})
+		w := request(h, "POST", "/act", withLink, url.Values{"do": {"move"}, "placed": {"till"}, "node": {string(n.Name())}})
 		<-time.After(time.Second)
 		if !slices.ContainsFunc(m.Recent(10), func(e sysmon.Event) bool { return e.What == sysmon.Action }) {
 			t.Error("it is not logged")
@@ -125,7 +125,7 @@ func TestJSONAndFormsHaveATimeLimit(t *testing.T) {
 			defer close(over)
 			h := New(n, Options{Local: Operator, Storage: slowStorage{over: over}, Sheets: []Sheet{{Path: "own", Title: "Own",
 				Act: func(context.Context, func(string) string) (string, error) { <-over; return "", nil }}}})
-			go func() { defer close(done); request(h, c[0], c[1], here, nil) }()
+			go func() { defer close(done); request(h, c[0], c[1], withLink, nil) }()
 			select {
 			case <-done:
 			case <-time.After(time.Minute):
@@ -142,7 +142,7 @@ func TestJSONIsShared(t *testing.T) {
 		h := New(n, Options{})
 		var wg sync.WaitGroup
 		for range 70 {
-			wg.Go(func() { request(h, "GET", "/map?format=json", here, nil) })
+			wg.Go(func() { request(h, "GET", "/map?format=json", withLink, nil) })
 			synctest.Wait()
 		}
 		if err := introspect.Through().Act(n.Context(t.Context()), pid, introspect.Resume, "a test"); err != nil {
@@ -159,7 +159,7 @@ func TestSheetActIsLogged(t *testing.T) {
 		m := sysmon.Start(n)
 		h := New(n, Options{Local: Operator, Sheets: []Sheet{{Path: "own", Title: "Own",
 			Act: func(context.Context, func(string) string) (string, error) { return "done", nil }}}})
-		request(h, "POST", "/own", here, nil)
+		request(h, "POST", "/own", withLink, nil)
 		if !slices.ContainsFunc(m.Recent(10), func(e sysmon.Event) bool { return e.What == sysmon.Action }) {
 			t.Error("it is not logged")
 		}
@@ -169,7 +169,7 @@ func TestSheetActIsLogged(t *testing.T) {
 // The prefix without its slash leads to the overview.
 func TestBarePrefix(t *testing.T) {
 	n, _ := node(t)
-	w := request(New(n, Options{Prefix: "/see"}), "GET", "/see", here, nil)
+	w := request(New(n, Options{Prefix: "/see"}), "GET", "/see", withLink, nil)
 	if to := w.Header().Get("Location"); w.Code != http.StatusOK && to != "/see/" {
 		t.Errorf("%d to %q", w.Code, to)
 	}
@@ -207,7 +207,7 @@ func TestConsequenceOfDeepChild(t *testing.T) {
 			t.Fatal(err)
 		}
 		pid, _ := n.Whereis("till")
-		w := request(New(n, Options{Local: Operator}), "GET", "/act?do=kill&pid="+url.QueryEscape(pid.String()), here, nil)
+		w := request(New(n, Options{Local: Operator}), "GET", "/act?do=kill&pid="+url.QueryEscape(pid.String()), withLink, nil)
 		if strings.Contains(w.Body.String(), "has no supervisor") {
 			t.Error("it has one")
 		}

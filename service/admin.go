@@ -8,16 +8,12 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/health"
-	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/internal/listen"
-	"github.com/banyan-go/banyan/internal/proxy"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/introspect/storage"
@@ -80,7 +76,7 @@ func readUsers(path string) ([]observer.User, error) {
 	return parseUsers(text)
 }
 
-// checkAdminRole refuses a -admin-role that would be ignored, or that a proxy on this machine could give to others.
+// checkAdminRole refuses a -admin-role that would be ignored.
 func (c *config) checkAdminRole() error {
 	switch role := adminRoles[c.adminRole]; {
 	case role == observer.Nobody:
@@ -92,34 +88,30 @@ func (c *config) checkAdminRole() error {
 	case c.admin == "" && c.observer == "":
 		return errors.New("-admin-role needs an observer: add -admin 127.0.0.1:9464")
 	}
-	for _, address := range []string{c.admin, c.observer} {
-		if host, port, err := net.SplitHostPort(address); err == nil && !listen.Loopback(host) {
-			return fmt.Errorf("-admin-role %s needs a loopback address, and other machines could reach %q: "+
-				"listen on 127.0.0.1:%s, or use -admin-auth instead", c.adminRole, address, port)
-		}
-	}
 	return nil
 }
 
 // adminHandler serves the address of -admin. Health needs no secret. Without users, metrics are open too, and the rest
-// answers only to this machine.
-func (s *Service) adminHandler(o observer.Options) http.Handler {
+// needs the secret of the observer.
+func (s *Service) adminHandler(pages *observer.Observer, users []observer.User) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
 	scrape := metrics.Handler(s.Node, metrics.Options{Storage: storage.New(s.Node)})
-	profiles := localOnly(http.HandlerFunc(serveProfile))
-	if len(o.Users) > 0 {
-		scrape = requireRole(o.Users, observer.Viewer, scrape)
-		profiles = requireRole(o.Users, observer.Inspector, http.HandlerFunc(serveProfile))
+	secret := `the secret that "banyan observer --secret" prints`
+	if len(users) > 0 {
+		secret = "a secret from the file of -admin-auth"
+		scrape = requireRole(users, observer.Viewer, secret, scrape)
+	} else {
+		users = []observer.User{{Secret: pages.Secret(), Role: observer.Inspector}}
 	}
 	mux.Handle("/metrics", scrape)
-	mux.Handle("/debug/pprof/", profiles)
-	mux.Handle("/", friend.Of[observer.Observer]().NewForService(s.Node, o))
+	mux.Handle("/debug/pprof/", requireRole(users, observer.Inspector, secret, http.HandlerFunc(serveProfile)))
+	mux.Handle("/", pages)
 	return mux
 }
 
-// requireRole takes a secret as a bearer token, or as the password of basic authentication.
-func requireRole(users []observer.User, least observer.Role, next http.Handler) http.Handler {
+// requireRole takes a secret as a bearer token, or as the password of basic authentication. which describes it.
+func requireRole(users []observer.User, least observer.Role, which string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
 		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
@@ -135,27 +127,12 @@ func requireRole(users []observer.User, least observer.Role, next http.Handler) 
 		switch {
 		case role == observer.Nobody:
 			w.Header().Set("WWW-Authenticate", `Basic realm="banyan"`)
-			http.Error(w, "send a secret from the file of -admin-auth, as a bearer token or a password", http.StatusUnauthorized)
+			http.Error(w, "send "+which+", as a bearer token or a password", http.StatusUnauthorized)
 		case role < least:
 			http.Error(w, "this needs the role "+least.String()+": send the secret of such a user from the file of -admin-auth",
 				http.StatusForbidden)
 		default:
 			next.ServeHTTP(w, r)
 		}
-	})
-}
-
-// localOnly refuses other machines, proxies, and host names that a web page could point at this machine.
-func localOnly(next http.Handler) http.Handler {
-	isLocal := func(address string) bool {
-		host, _, err := net.SplitHostPort(address)
-		return err == nil && listen.Loopback(host) || listen.Loopback(address)
-	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isLocal(r.RemoteAddr) || !isLocal(r.Host) || proxy.Forwarded(r) {
-			http.Error(w, "without -admin-auth, this answers only to localhost", http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
 	})
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/observerlink"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -25,15 +27,15 @@ func TestFollowingTheRemedyShowsValues(t *testing.T) {
 	args := alone(t, "-admin", admin, "-observer", alsoServed)
 	openRun := func(want int, args ...string) (body string) {
 		opened := errors.New("opened")
-		err := Run(t.Context(), "laptop", args, echo, Start(func(ctx context.Context, _ *Service) error {
+		err := Run(t.Context(), "laptop", args, echo, Start(func(ctx context.Context, s *Service) error {
 			ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 			defer cancel()
 			if err := echo.Start(ctx, "1", "the input"); err != nil {
 				return err
 			}
-			for _, address := range []string{admin, alsoServed} {
+			for i, address := range []string{admin, alsoServed} {
 				var status int
-				status, body = get("http://" + address + "/workflow-run?run=echo/1")
+				status, body = getWith(t, observerlink.Of(s.Node)[i].Secret, "http://"+address+"/workflow-run?run=echo/1")
 				if status != want || want == http.StatusForbidden && !strings.Contains(body, "-admin-role") {
 					t.Errorf("%s: got status %d, want %d:\n%s", address, status, want, body)
 				}
@@ -54,13 +56,51 @@ func TestFollowingTheRemedyShowsValues(t *testing.T) {
 	}
 }
 
-func TestAdminRoleIsOnlyForLoopback(t *testing.T) {
+func getWith(t *testing.T, secret, url string) (status int, body string) {
+	r, err := http.NewRequest("GET", url, nil)
+	harness.Check(t, err)
+	if secret != "" {
+		r.Header.Set("Authorization", "Bearer "+secret)
+	}
+	response, err := http.DefaultClient.Do(r)
+	harness.Check(t, err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	harness.Check(t, err)
+	return response.StatusCode, string(text)
+}
+
+// The clients of a proxy on the same machine look exactly like this test.
+func TestAdminAddressNeedsASecretOnLoopback(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, parts{}, alone(t, "-http", free(t), "-admin", "127.0.0.1:0", "-log-level", "debug")...)
+	n.ready()
+	url, secret, _ := strings.Cut(observerlink.Of(n.Node)[0].URL(""), "#secret=")
+	for path, refusal := range map[string]int{
+		"health/ready":          http.StatusOK,
+		"metrics":               http.StatusOK,
+		"processes?format=json": http.StatusForbidden,
+		"debug/pprof/goroutine": http.StatusUnauthorized,
+	} {
+		for given, want := range map[string]int{"": refusal, "a-wrong-secret-of-some-length": refusal, secret: http.StatusOK} {
+			if status, body := getWith(t, given, url+path); status != want || strings.Contains(body, secret) {
+				t.Errorf("/%s with %q: got status %d, want %d:\n%s", path, given, status, want, body)
+			}
+		}
+	}
+	harness.Check(t, n.stop())
+	if strings.Contains(n.log.String(), secret) {
+		t.Error("the secret is in the log")
+	}
+}
+
+func TestAdminRoleIsNeverIgnored(t *testing.T) {
 	for args, want := range map[string]string{
 		"-admin localhost:9464 -admin-role operator":                  "",
 		"-observer [::1]:9464 -admin-role inspector":                  "",
 		"-admin :9464 -admin-auth users -admin-role viewer":           "",
-		"-admin :9464 -admin-role operator":                           "listen on 127.0.0.1:9464",
-		"-admin 127.0.0.1:1 -observer 0.0.0.0:2 -admin-role operator": "listen on 127.0.0.1:2",
+		"-admin :9464 -admin-role operator":                           "",
+		"-admin 127.0.0.1:1 -observer 0.0.0.0:2 -admin-role operator": "",
 		"-admin 127.0.0.1:1 -admin-auth users -admin-role operator":   "cannot be combined",
 		"-admin-role operator":                                        "add -admin",
 		"-admin 127.0.0.1:1 -admin-role root":                         "use viewer, inspector or operator",

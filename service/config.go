@@ -123,7 +123,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.admin, "admin", "", "a listen `address` for metrics, health, pprof and the observer")
 	f.StringVar(&c.adminAuth, "admin-auth", "", "a `file` with the users of -admin and -observer: NAME ROLE SECRET on each line")
 	f.StringVar(&c.adminRole, "admin-role", "viewer",
-		"the `role` of local users of the observer without -admin-auth: viewer, inspector or operator")
+		"the `role` that the observer's link gives without -admin-auth: viewer, inspector or operator")
 	f.StringVar(&c.observer, "observer", "", "a listen `address` for the observer alone")
 	f.StringVar(&c.logFormat, "log-format", "", "the `format` of the log, text or json; by default that of slog.Default")
 	f.StringVar(&c.logLevel, "log-level", "", "the lowest `level` to log: debug, info, warn or error; by default info")

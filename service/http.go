@@ -34,7 +34,8 @@ const (
 // server is an HTTP server of the service.
 type server struct {
 	*http.Server
-	cancel context.CancelFunc // the contexts of all requests
+	cancel  context.CancelFunc // the contexts of all requests
+	address string             // with the port that was assigned
 }
 
 // serve serves HTTP from the first moment on, so that probes are answered while the node starts. If the server fails,
@@ -59,7 +60,7 @@ func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, forClie
 			failed <- fmt.Errorf("%s: %w", flag, err)
 		}
 	}()
-	return server{srv, cancel}, nil
+	return server{srv, cancel, listener.Addr().String()}, nil
 }
 
 func (srv server) close() error {

@@ -90,11 +90,13 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpLimits{maxBody: 1 << 20, stallTimeout: headerTimeout, idleTimeout: time.Minute}
-		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, false, failed)
+		pages := friend.Of[observer.Observer]().NewForService(s.Node, view)
+		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(pages, users), limits), limits, false, failed)
 		if err != nil {
 			return err
 		}
 		defer end(server.close)
+		defer friend.Of[observer.Observer]().Publish(pages, server.address)()
 	}
 	if p.http != nil {
 		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, true, failed)
@@ -145,9 +147,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.admission.Watch(monitor)
 	if c.observer != "" {
 		o, err := friend.Of[observer.Observer]().StartForService(s.Node, c.observer, view)
-		if errors.Is(err, observer.ErrOpen) {
-			return fmt.Errorf("-observer %s: other machines could reach this address: set -admin-auth, or listen on 127.0.0.1", c.observer)
-		} else if err != nil {
+		if err != nil {
 			return inUse(err, "observer")
 		}
 		defer end(o.Close)

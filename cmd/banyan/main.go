@@ -34,7 +34,7 @@ func root() *cobra.Command {
 		SilenceUsage:  true, // an error that is not about usage must stay readable
 		SilenceErrors: true, // main prints it
 	}
-	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), logsCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
+	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), logsCommand(), observerCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)

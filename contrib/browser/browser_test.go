@@ -21,7 +21,7 @@ import (
 
 var (
 	shots = flag.String("shots", "", "leave pictures of the pages in this folder")
-	at    = flag.String("url", "", "look at this observer, instead of one that the test starts")
+	at    = flag.String("url", "", "follow this link to an observer, instead of one that the test starts")
 )
 
 // lacks skips a test, or fails it where everything has to be there.
@@ -118,6 +118,7 @@ func TestPages(t *testing.T) {
 		url = shop(t)
 	}
 	ctx := open(t)
+	url = logIn(t, ctx, url)
 	do(t, ctx, "the overview", chromedp.Navigate(url))
 	pages := ask[[]string](t, ctx, `[...document.querySelectorAll("nav a")].map(a => a.href)`)
 	find := func(page, link string) {

@@ -48,8 +48,9 @@ func text(t *testing.T) string {
 // A visitor of the demo opens the tree, kills a process and sees it return, kills a node and sees elsewhere what it
 // had.
 func TestDemo(t *testing.T) {
-	url := strings.TrimSuffix(start(t, "status page", "./cmd/banyan", "demo", "--http", "127.0.0.1:0", "--least", "5m", "--dir", text(t)), "job")
+	link := start(t, "status page", "./cmd/banyan", "demo", "--http", "127.0.0.1:0", "--least", "5m", "--dir", text(t))
 	ctx := open(t)
+	url := logIn(t, ctx, link)
 	do(t, ctx, "the overview", chromedp.Navigate(url))
 	for ask[int](t, ctx, `document.querySelectorAll("tbody .badge.good").length`) < 3 { // the nodes are starting
 		do(t, ctx, "the overview", chromedp.Navigate(url))

@@ -34,6 +34,7 @@ func TestKeyboard(t *testing.T) {
 		do(t, ctx, what, chromedp.KeyEvent("\r"))
 		until(t, ctx, what, condition)
 	}
+	url = logIn(t, ctx, url)
 	do(t, ctx, "the overview", chromedp.Navigate(url))
 	do(t, ctx, "Tab", chromedp.KeyEvent("\t"))
 	if !ask[bool](t, ctx, `document.activeElement.matches("a.skip") && document.activeElement.getBoundingClientRect().left >= 0`) {

@@ -26,14 +26,15 @@ func freePort(t *testing.T) string {
 	return fmt.Sprint(l.Addr().(*net.TCPAddr).Port)
 }
 
-// ticketService runs examples/15-tickets until the test ends, and returns the URL of its observer. Unlike that of shop,
+// ticketService runs examples/15-tickets until the test ends, and returns a link to its observer. Unlike that of shop,
 // it has every page but that of workflows.
 func ticketService(t *testing.T) string {
 	t.Helper()
 	program := build(t, "examples/15-tickets")
 	admin := "127.0.0.1:" + freePort(t)
 	// With -port, the node does not use the machine's port mapper.
-	c := exec.CommandContext(t.Context(), program, "-http", "127.0.0.1:0", "-admin", admin, "-port", freePort(t))
+	c := exec.CommandContext(t.Context(), program, "-http", "127.0.0.1:0", "-admin", admin, "-port", freePort(t),
+		"-admin-auth", usersFile(t, "viewer"))
 	c.Dir = t.TempDir()
 	c.Env = append(os.Environ(), "HOME="+c.Dir)
 	c.Stderr = t.Output()
@@ -53,7 +54,7 @@ func ticketService(t *testing.T) string {
 		}
 		_ = response.Body.Close()
 		if response.StatusCode == http.StatusOK {
-			return url
+			return url + "#secret=" + testSecret
 		}
 	}
 	t.Fatal("the ticket service is not ready")
@@ -68,6 +69,7 @@ func TestMenu(t *testing.T) {
 	if url == "" {
 		url = ticketService(t)
 	}
+	url = logIn(t, ctx, url)
 	_, err := chromedp.Call(ctx, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
 	if err != nil {
 		t.Fatal(err)

@@ -3,7 +3,6 @@
 package browser
 
 import (
-	"strings"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -12,8 +11,9 @@ import (
 // An operator sees what keeps a node busy, moves the coordinator elsewhere, takes its new node out of service, and
 // takes it back.
 func TestOperator(t *testing.T) {
-	url := strings.TrimSuffix(start(t, "status page", "./cmd/banyan", "demo", "--http", "127.0.0.1:0", "--least", "5m", "--dir", text(t)), "job")
+	link := start(t, "status page", "./cmd/banyan", "demo", "--http", "127.0.0.1:0", "--least", "5m", "--dir", text(t))
 	ctx := open(t)
+	url := logIn(t, ctx, link)
 
 	const where = `document.querySelector('tr[data-key="coordinator"] td')?.innerText`
 	do(t, ctx, "the names", chromedp.Navigate(url+"groups"))
@@ -44,5 +44,5 @@ func TestOperator(t *testing.T) {
 	do(t, ctx, "yes", chromedp.Click(chromedp.CSS(`.confirm form button`)))
 	until(t, ctx, "it is in service", `document.querySelector('a[href*="do=drain"]') && document.querySelector("h1 .badge.good")`)
 	do(t, ctx, "the events", chromedp.Navigate(url+"events"))
-	until(t, ctx, "what was done is told, and by whom", `document.body.innerText.includes("move of coordinator to `+to+` by a local user")`)
+	until(t, ctx, "what was done is told, and by whom", `document.body.innerText.includes("move of coordinator to `+to+` by the holder of the link")`)
 }

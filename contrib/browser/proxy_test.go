@@ -39,6 +39,7 @@ func TestBehindProxy(t *testing.T) {
 	}))
 	t.Cleanup(proxy.Close)
 	ctx := open(t)
+	logIn(t, ctx, proxy.URL+"/#"+to.Fragment)
 	do(t, ctx, "the processes", chromedp.Navigate(proxy.URL+"/processes"), chromedp.Click(chromedp.CSS(`input[name="q"]`)), chromedp.KeyEvent("x"))
 	for code, text := range map[int32]string{http.StatusBadGateway: "No connection", http.StatusForbidden: "Logged out", stall: "No connection"} {
 		fault.Store(code)

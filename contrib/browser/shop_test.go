@@ -4,12 +4,15 @@ package browser
 
 import (
 	"bufio"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/chromedp/chromedp"
 )
 
 // start builds a program of the repository and runs it until the test ends. It gives the address after a word
@@ -53,7 +56,29 @@ func start(t *testing.T, word, program string, args ...string) (url string) {
 	return ""
 }
 
-// shop is an observer with three nodes to see.
+// logIn opens a link as a user does, and returns the base URL of its observer.
+func logIn(t *testing.T, ctx context.Context, link string) (url string) {
+	t.Helper()
+	page, _, _ := strings.Cut(link, "#")
+	do(t, ctx, "the link", chromedp.Navigate(link))
+	until(t, ctx, "the page is open, and its address has no secret",
+		`document.readyState === "complete" && document.querySelector("nav") && location.href === "`+page+`"`)
+	return page[:strings.LastIndexByte(page, '/')+1]
+}
+
+// usersFile writes a file for -admin-auth with one user, whose secret is testSecret.
+func usersFile(t *testing.T, role string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "users")
+	if err := os.WriteFile(file, []byte("ann "+role+" "+testSecret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+const testSecret = "the-secret-of-this-test"
+
+// shop returns the link to an observer with three nodes to see.
 func shop(t *testing.T) string {
 	return start(t, "open", "./examples/13-observer", "-http", "127.0.0.1:0")
 }

@@ -33,8 +33,8 @@ func TestWorkflowRuns(t *testing.T) {
 	}
 	admin := "127.0.0.1:" + unusedPort(t)
 	start(t, "started runs", "./observer/testdata/agent", "-data", dir, "-cookie-file", cookie, "-epmd", unusedPort(t),
-		"-admin", admin, "-admin-role", "operator", "-drain", "0")
-	url := "http://" + admin + "/"
+		"-admin", admin, "-admin-auth", usersFile(t, "operator"), "-drain", "0")
+	url := logIn(t, ctx, "http://"+admin+"/#secret="+testSecret)
 
 	do(t, ctx, "the list", chromedp.Navigate(url+"workflow-runs"))
 	until(t, ctx, "three runs and a parked child", `document.querySelectorAll(".runs a.key").length === 4`)

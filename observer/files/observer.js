@@ -4,6 +4,19 @@
 "use strict";
 const main = document.querySelector("main[data-live]"), live = document.getElementById("live"), pause = document.getElementById("pause");
 
+// A link has its secret in the fragment, which reaches no access log. It is posted, and removed from the address bar.
+async function logIn() {
+  const secret = /^#secret=(.+)/.exec(location.hash)?.[1], form = document.querySelector("form.login");
+  if (!secret) return;
+  history.replaceState(null, "", location.pathname + location.search);
+  if (!form) return; // logged in already
+  form.elements.secret.value = secret;
+  const r = await fetch(form.action, {method: "POST", body: new URLSearchParams({secret}), redirect: "manual"}).catch(() => null);
+  if (r?.type === "opaqueredirect" && !/\/log-?in$/.test(location.pathname)) location.reload(); else form.submit();
+}
+addEventListener("hashchange", logIn);
+logIn();
+
 function key(n) { return n.nodeType === 1 ? n.getAttribute("data-key") : null; }
 
 // alike finds an element's twin from at on: a note that has come or gone before it must not have it made anew.

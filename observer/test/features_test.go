@@ -27,7 +27,7 @@ import (
 func visit(t *testing.T, h http.Handler, path string, code int, want ...string) string {
 	t.Helper()
 	r := httptest.NewRequest("GET", "http://127.0.0.1:4040"+path, nil)
-	r.RemoteAddr = "127.0.0.1:1234"
+	r.Header.Set("Authorization", "Bearer "+h.(*observer.Observer).Secret())
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r)
 	if w.Code != code {

@@ -207,9 +207,10 @@ func TestRefusalsNameTheRemedy(t *testing.T) {
 		} {
 			o.Storage = storage.New(node)
 			r := httptest.NewRequest("GET", "http://localhost"+page, nil)
-			r.RemoteAddr = "127.0.0.1:1234"
+			h := observer.New(node, o)
+			r.Header.Set("Authorization", "Bearer "+h.Secret())
 			w := httptest.NewRecorder()
-			observer.New(node, o).ServeHTTP(w, r)
+			h.ServeHTTP(w, r)
 			if !strings.Contains(w.Body.String(), want) {
 				t.Errorf("the page lacks %q:\n%s", want, w.Body)
 			}

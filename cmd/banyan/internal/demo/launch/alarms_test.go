@@ -33,7 +33,7 @@ type eventRow struct {
 
 // eventsOf runs the demo for a time, and gives the events of its nodes, the oldest of each first.
 func eventsOf(t *testing.T, length time.Duration, change func(*Options)) (list []eventRow) {
-	out := &output{want: regexp.MustCompile(`(?s)status page +(\S+)job.*indexing`), seen: make(chan []string, 1)}
+	out := &output{want: regexp.MustCompile(`(?s)status page +(\S+)job#secret=(\w+).*indexing`), seen: make(chan []string, 1)}
 	o := options(t, out)
 	// as the command's
 	o.Dir = goSource(t)
@@ -47,16 +47,21 @@ func eventsOf(t *testing.T, length time.Duration, change func(*Options)) (list [
 	defer cancel()
 	ended := make(chan error, 1)
 	wg.Go(func() { ended <- Run(ctx, o) })
-	var page string
+	var page, secret string
 	select {
 	case m := <-out.seen:
-		page = m[1]
+		page, secret = m[1], m[2]
 	case err := <-ended:
 		t.Fatalf("%v\n%s", err, out)
 	}
 	<-time.After(length)
 	for _, node := range []string{"a", "b", "c"} {
-		r, err := http.Get(page + "events?format=json&node=" + node + "@127.0.0.1")
+		request, err := http.NewRequest("GET", page+"events?format=json&node="+node+"@127.0.0.1", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		request.Header.Set("Authorization", "Bearer "+secret)
+		r, err := http.DefaultClient.Do(request)
 		if err != nil {
 			t.Fatal(err)
 		}

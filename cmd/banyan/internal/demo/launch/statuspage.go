@@ -46,7 +46,7 @@ func (l *launcher) servePage(guest *banyan.Node) (stop func(), err error) {
 		Title:   "Banyan demo",
 		Through: nodes,
 		Storage: storage.New(guest),
-		Local:   observer.Operator,
+		Users:   []observer.User{{Name: "the holder of the link", Secret: token, Role: observer.Operator}},
 		Sheets:  []observer.Sheet{{Path: "job", Title: "The job", Show: l.showJob, Act: l.pressButton}},
 	}))
 	mux.Handle("POST /kill", l.actionHandler("kill", token))
@@ -55,9 +55,9 @@ func (l *launcher) servePage(guest *banyan.Node) (stop func(), err error) {
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10}
 	var serving sync.WaitGroup
 	serving.Go(func() { l.stop(server.Serve(listener)) })
-	l.say("status page   " + url + "job")
+	l.say("status page   " + url + "job#secret=" + token)
 	if l.options.Sick {
-		l.say("six faults    to be found from " + url)
+		l.say("six faults    to be found from " + url + "#secret=" + token)
 	}
 	return func() {
 		server.Close()
