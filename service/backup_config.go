@@ -61,8 +61,8 @@ func (c *config) addBackupFlags() {
 		"a backup `file`, directory or URL to restore if the database is empty; - waits for \"banyan db restore\"")
 	f.StringVar(&c.restoreBefore, "restore-before", "",
 		"restore the last backup before this `time`, such as 2027-01-31T14:05:00Z; by default the newest")
-	f.BoolVar(&c.restorePaused, "restore-paused", false,
-		"restore with all jobs, posts, reminders and consumers paused, until \"banyan job resume --all\"")
+	f.BoolVar(&c.restorePaused, "restore-paused", true,
+		"restore with all jobs, posts, reminders and consumers paused, until \"banyan job resume --all\"; false runs them at once")
 	f.StringVar(&c.backupDir, "backup-dir", "", "a `directory` or URL for scheduled backups; by default none are taken")
 	f.DurationVar(&c.backupEvery, "backup-every", 6*time.Hour, "the `time` between full backups")
 	f.DurationVar(&c.backupIncrements, "backup-increments", 0, "the `time` between incremental backups; by default none are taken")
@@ -104,10 +104,8 @@ func (c *config) checkBackups() (errs []error) {
 		_, _, err = c.restoreSource.Store()
 		report("restore", err)
 	}
-	if c.restorePaused && c.restore == "-" {
-		report("restore-paused", errors.New(`with "-restore -", pass --paused to "banyan db restore" instead`))
-	} else if c.restorePaused && c.restore == "" {
-		report("restore-paused", errors.New("it needs -restore"))
+	if !c.restorePaused && c.restore == "-" {
+		report("restore-paused", errors.New(`with "-restore -", pass --paused=false to "banyan db restore" instead`))
 	}
 	if c.restoreBefore != "" {
 		c.restoreSource.Before, err = backupset.ParseTime(c.restoreBefore, time.Now())

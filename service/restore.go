@@ -71,14 +71,13 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 	if err != nil {
 		return fmt.Errorf("-restore %s: %w", name, err)
 	}
+	defer f.Close()
+	if err := source.CheckGap(point, "-restore-before"); err != nil {
+		return fmt.Errorf("-restore %s: %w", name, err)
+	}
 	if !point.Time.IsZero() {
 		logqueue.Of(s.Node).Info("restoring backup", "name", point.Name(), "taken", point.Time)
 	}
-	if gap := source.Gap(point); gap > 0 {
-		logqueue.Of(s.Node).Warn("the restore point is much older than -restore-before", "taken", point.Time, "missing", gap.String(),
-			"remedy", `writes in between are lost: look for a later point with "banyan backup ls"`)
-	}
-	defer f.Close()
 	began := time.Now()
 	var backup io.Reader = f
 	if paused {
@@ -99,5 +98,8 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 	}
 	logqueue.Of(s.Node).Info("backup restored", "file", name, "took", time.Since(began), "paused", paused,
 		"advice", `if the service has workflows, send the lost signals again, then run "banyan workflow accept-timeouts"`)
+	if paused {
+		logqueue.Of(s.Node).Info("restored work is paused", "advice", `check "banyan job pending", then run "banyan job resume --all"`)
+	}
 	return nil
 }

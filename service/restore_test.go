@@ -3,17 +3,22 @@
 package service
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/sysmon"
 )
 
 // runAll runs nodes of a service until each has added one to a cart, and gives the highest count.
@@ -83,4 +88,46 @@ func TestRestore(t *testing.T) {
 			t.Errorf("three nodes have added to one item: %d", n)
 		}
 	})
+}
+
+// The second round restores a backup of a copy that is still paused.
+func TestRestoredCopyIsPaused(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "shop.backup")
+	for round, args := range [][]string{nil, {"-restore", file}, {"-restore", file}} {
+		n := startNode(t, parts{}, alone(t, append(args, "-http", free(t))...)...)
+		n.ready()
+		eventually(t, func() error {
+			isPause := func(a sysmon.Alarm) bool { return a.Kind == "work is paused" }
+			if alarms := sysmon.Of(n.Node).Alarms(); slices.ContainsFunc(alarms, isPause) != (round > 0) {
+				return fmt.Errorf("round %d: the alarms are %v", round, alarms)
+			}
+			return nil
+		})
+		var backup bytes.Buffer
+		if err := errors.Join(n.DB.Backup(t.Context(), &backup), n.stop(), os.WriteFile(file, backup.Bytes(), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestOldRestorePointIsRefused also follows the remedy.
+func TestOldRestorePointIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	original := startNode(t, parts{}, alone(t, "-http", free(t), "-backup-dir", dir)...)
+	original.ready()
+	eventually(t, func() error {
+		if !strings.Contains(original.log.String(), "backup written") {
+			return errors.New("no backup")
+		}
+		return original.stop()
+	})
+	args := alone(t, "-restore", dir, "-restore-before")
+	err := Run(t.Context(), "shop", append(args, time.Now().Add(time.Hour).Format(time.RFC3339)))
+	_, accepted, found := strings.Cut(fmt.Sprint(err), "accept this one with -restore-before ")
+	if !found {
+		t.Fatalf("got %v", err)
+	}
+	startNode(t, parts{}, append(args, accepted, "-http", free(t))...).ready()
 }

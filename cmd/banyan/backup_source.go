@@ -20,6 +20,7 @@ import (
 // backupSource has the flags that select a restore point.
 type backupSource struct {
 	before, service, database string
+	restores                  bool      // the command changes a service, so a point that is much older than --before is refused
 	taken                     time.Time // of the point that read has opened; zero if its name has no time
 }
 
@@ -67,6 +68,9 @@ func (s *backupSource) read(ctx context.Context, c *cobra.Command, location stri
 		return sourceError(err)
 	}
 	defer r.Close()
+	if err := source.CheckGap(point, "--before"); err != nil && s.restores {
+		return sourceError(err)
+	}
 	s.taken = point.Time
 	if !point.Time.IsZero() {
 		fmt.Fprintf(c.ErrOrStderr(), "reading the backup of %s (%s)\n", point.Time.Format(time.RFC3339Nano), point.Name())

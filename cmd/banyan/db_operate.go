@@ -74,7 +74,7 @@ unchanged.`,
 }
 
 func dbRestoreCommand() *cobra.Command {
-	var source backupSource
+	source := backupSource{restores: true}
 	var paused bool
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore tables from a backup", Args: cobra.ExactArgs(1),
@@ -86,15 +86,15 @@ A service creates its tables at startup. To restore into a service, start it wit
 directory and "-restore -" before you run this command, or let it read the file itself with
 "-restore FILE".
 
-The result is a new database. Its scheduled backups name that of FILE as their parent. With --paused,
-its jobs, posts, reminders and consumers wait until you run "banyan job resume --all".
+The result is a new database. Its scheduled backups name that of FILE as their parent. Its jobs,
+posts, reminders and consumers wait until you run "banyan job resume --all".
 
-The exit code is 2 if the file is not a complete backup or a table already exists. Nothing is
-restored in that case.`,
+The exit code is 2 if the file is not a complete backup, a table already exists, or the restore point
+is over 15 minutes older than --before. Nothing is restored in that case.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",
 	}
 	source.flags(c)
-	c.Flags().BoolVar(&paused, "paused", false, "pause all jobs, posts, reminders and consumers")
+	c.Flags().BoolVar(&paused, "paused", true, "pause all jobs, posts, reminders and consumers; --paused=false runs them at once")
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
 		err := source.read(ctx, c, args[0], func(r io.Reader) (err error) {
 			if paused {
@@ -110,7 +110,7 @@ restored in that case.`,
 				"start the service with an empty -data directory (on Kubernetes, scale to 0 and delete the volume claims) "+
 				"and with -restore FILE or -restore -", err)
 		} else if err == nil && paused {
-			fmt.Fprintln(c.ErrOrStderr(), `restored the backup; its work is paused until you run "banyan job resume --all"`)
+			fmt.Fprintln(c.ErrOrStderr(), `restored the backup; any jobs, posts, reminders and consumers are paused until you run "banyan job resume --all"`)
 		} else if err == nil {
 			fmt.Fprintln(c.ErrOrStderr(), "restored the backup")
 		}

@@ -86,6 +86,9 @@ lines +\{string int\} +\[\]string +- +ram +1/all *
 		t.Fatal(err)
 	}
 	try(t, 2, "", flags, "db", "restore", file+".none")
+	if text := try(t, 2, "", flags, "db", "restore", "../../internal/backupset/testdata/chain", "--before", "2027-02-01T00:00:00Z"); !strings.Contains(text, "accept this one with --before 2027-01-31T") {
+		t.Errorf("an old restore point: %s", text)
+	}
 	try(t, 0, "", flags, "db", "restore", file)
 	try(t, 0, `\{"key":"a0007","value":7\}\n`, flags, "db", "get", "accounts", "a0007", "-o", "jsonl", "--stale")
 	try(t, 0, `KEY +VALUE *\n\["o1",-1\] +\["tea","0"\] *\n`, flags, "db", "get", "lines", `["o1",-1]`)

@@ -23,7 +23,7 @@ Jobs and delayed posts that were canceled or have run since the backup are not r
 
 func entityRestoreCommand() *cobra.Command {
 	var k connection
-	var s backupSource
+	s := backupSource{restores: true}
 	var options place.RestoreOptions
 	var from, keyFile, prefix string
 	var all bool

@@ -118,7 +118,7 @@ func TestAcceptTimeoutsCommand(t *testing.T) {
 	original.must(os.WriteFile(file, backup.Bytes(), 0o600))
 
 	k := newAcceptCluster(t)
-	k.expect(0, "banyan workflow accept-timeouts", "db", "restore", file)
+	k.expect(0, "banyan workflow accept-timeouts", "db", "restore", file, "--paused=false")
 	k.serve(order)
 	k.must(proceed.Send(k.ctx, parked, 0))
 	k.awaitStatus(parked, workflow.Parked)

@@ -94,16 +94,27 @@ func (s Source) Open(ctx context.Context) (io.ReadCloser, Point, error) {
 	return openChain(ctx, store, points), points[len(points)-1], nil
 }
 
-// maxGap is by how much a point may precede the requested time without a warning.
+// maxGap is by how much a point may precede the requested time unless the user accepts it.
 const maxGap = 15 * time.Minute
 
-// Gap returns by how much the result of Open precedes Before, if a user should be warned of that, and otherwise 0.
+// Gap returns by how much the result of Open precedes Before, if that exceeds maxGap, and otherwise 0.
 func (s Source) Gap(p Point) time.Duration {
 	gap := s.Before.Sub(p.Time)
 	if s.Before.IsZero() || p.Time.IsZero() || gap <= maxGap {
 		return 0
 	}
 	return gap.Round(time.Second)
+}
+
+// CheckGap fails if there is a Gap. A restore must not lose that much unasked. flag is the one that sets Before.
+func (s Source) CheckGap(p Point, flag string) error {
+	gap := s.Gap(p)
+	if gap == 0 {
+		return nil
+	}
+	return fmt.Errorf("the last restore point is %v older than %s, and lacks the writes in between: "+
+		`look for a later one with "banyan backup ls", or accept this one with %[2]s %s`,
+		gap, flag, p.Time.UTC().Format(time.RFC3339Nano))
 }
 
 // choose returns the chain of the selected point.

@@ -75,7 +75,7 @@ func Move(t *testing.T, from, to Backend) {
 	_, early := c.Bank.mailed.Load("move")
 	c.StopAll()
 
-	c = Start(t, to, 3, "-restore", name)
+	c = Start(t, to, 3, "-restore", name, "-restore-paused=false")
 	c.Verify()
 	if !early {
 		c.awaitStatement("move")

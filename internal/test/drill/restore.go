@@ -51,7 +51,7 @@ func (o *operator) awaitRestorePoint() (taken time.Time) {
 	return taken
 }
 
-// restoreToTime restores a point that is not the newest one, with work paused. It then retires the old database.
+// restoreToTime restores a point that is not the newest one. It then retires the old database, and resumes.
 func (o *operator) restoreToTime() {
 	const heading, exampleTime = "Restore to a time", "2027-01-31T14:05:00Z"
 	ctx := context.Background()
@@ -60,15 +60,20 @@ func (o *operator) restoreToTime() {
 	check(o.reader.Do(ctx, "POST /cart/latecomer/tea", "late").Err())
 	o.awaitRestorePoint()
 
-	commands := strings.Replace(o.manual.commands(heading), exampleTime, before.Format(time.RFC3339Nano)+" BANYAN_RESTORE_PAUSED=true", 1)
+	commands := strings.Replace(o.manual.commands(heading), exampleTime, before.Format(time.RFC3339Nano), 1)
 	o.restore(heading, commands, backedUp)
 	items := must(soak.Get[[]string](ctx, o.reader, "/cart/latecomer"))
 	check(unless(len(items) == 0, "a write after the time was restored"))
 	o.step("Retire the old database", true, func() {
 		o.applyRemedy("backups of another database", `banyan backup retire \S+ \w+ --successor \w+`)
-		o.run("kubectl rollout status statefulset/shop")
-		o.applyRemedy("work is paused", "banyan job resume --all")
+		o.resume()
 	})
+}
+
+// resume lets the work of a restored database run.
+func (o *operator) resume() {
+	o.run("kubectl rollout status statefulset/shop")
+	o.applyRemedy("work is paused", "banyan job resume --all")
 }
 
 // restore runs the commands of a restore, and checks that it has every write that was backed up.

@@ -148,4 +148,5 @@ func drill(work string) {
 	backedUp := o.carts.Snapshot()
 	o.planned("Back up to a file")
 	o.restore("Restore from a file", m.commands("Restore from a file"), backedUp)
+	o.step("Resume after a restore", true, o.resume)
 }

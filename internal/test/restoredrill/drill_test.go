@@ -73,7 +73,7 @@ func TestBooksAreExactAfterRestore(t *testing.T) {
 	harness.Check(t, os.RemoveAll(filepath.Join(c.Dir, "data")))
 	harness.Check(t, os.RemoveAll(filepath.Join(c.Dir, "meet")))
 
-	c.Command = c.Command.WithEnv("BANYAN_RESTORE="+backup, "BANYAN_RESTORE_PAUSED=true")
+	c.Command = c.Command.WithEnv("BANYAN_RESTORE=" + backup)
 	harness.Check(t, c.Up(ctx))
 	requests, lost, _ := books.Counts()
 	harness.Check(t, c.Await(ctx, "the alarm", func(ctx context.Context) error {

@@ -24,7 +24,8 @@ type pausedBackup struct {
 	err    error // io.EOF at the end
 }
 
-// PausedBackup returns a backup that is like r, except that a name is paused in it.
+// PausedBackup returns a backup that is like r, except that a name is paused in it. A backup without placed
+// processes has no work to pause, and stays as it is.
 func PausedBackup(r io.Reader, name string) (io.Reader, error) {
 	in, err := backupfile.NewReader(r)
 	if err != nil {
@@ -62,9 +63,9 @@ func (b *pausedBackup) copyNext() error {
 	if err := b.in.Err(); err != nil {
 		return err
 	}
-	if !b.added || b.in.Version < 2 {
-		return fmt.Errorf("%w: it cannot be paused, because it has no placed processes or is of database version 1: restore it "+
-			"without a pause", backupfile.ErrInvalid)
+	if b.added && b.in.Version < 2 {
+		return fmt.Errorf("%w: its work cannot be paused, because it is of database version 1: to let that work run at once, "+
+			`start the service with -restore-paused=false, or pass --paused=false to "banyan db restore"`, backupfile.ErrInvalid)
 	}
 	if err := b.out.Close(); err != nil {
 		return err

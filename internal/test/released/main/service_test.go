@@ -58,7 +58,7 @@ func TestServiceData(t *testing.T) {
 func TestServiceBackup(t *testing.T) {
 	needs.Time(t)
 	backup := filepath.Join(archive.Unpack(t, serviceArchive, "service.backup"), "service.backup")
-	checkUpgrade(t, t.TempDir(), "-restore", backup)
+	checkUpgrade(t, t.TempDir(), "-restore", backup, "-restore-paused=false")
 }
 
 // TestServiceDataUpgradedIdle upgrades and restarts before it calls any entity. In the other tests, every entity is

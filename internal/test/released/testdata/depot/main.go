@@ -196,7 +196,7 @@ func main() {
 		args := []string{"-node", name + "@127.0.0.1", "-nodes", "a@127.0.0.1,b@127.0.0.1,c@127.0.0.1", "-data", dir,
 			"-meet", filepath.Join(tmp, "meet"), "-cookie-file", filepath.Join(tmp, "cookie"), "-epmd", epmd, "-drain", "0"}
 		if len(os.Args) > 3 {
-			args = append(args, "-restore", os.Args[3])
+			args = append(args, "-restore", os.Args[3], "-restore-paused=false")
 		} else if !checking && os.Getenv("BANYAN_POSTGRES") == "" {
 			args = append(args, "-backup-dir", dir+".backups", "-backup-increments", "5s")
 		}
