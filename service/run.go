@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/clusterhook"
@@ -44,6 +45,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	if err := c.checkLookalikes(); err != nil {
+		return err
+	}
+	if err := c.checkOpenFiles(admission.OpenFiles()); err != nil {
 		return err
 	}
 	unused, err := c.checkOtherData()
@@ -81,10 +85,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 
 	s.connections = admission.NewConnections(c.maxConnections, admission.OpenFiles())
 	s.connections.Watch(monitor)
-	if safe := admission.DefaultLimit(admission.OpenFiles()); safe > 0 && c.maxConnections > safe {
-		logqueue.Of(s.Node).Warn("-max-connections cuts into the open files that are reserved for the database", "safe", safe,
-			"remedy", "raise the hard limit of open files")
-	}
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users, Local: adminRoles[c.adminRole]}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
@@ -211,6 +211,15 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 	return err
 }
 
+// checkOpenFiles refuses a limit of connections with which clients could stop the database. 0 files is no limit.
+func (c *config) checkOpenFiles(files int) error {
+	if safe := admission.DefaultLimit(files); safe > 0 && c.maxConnections > safe {
+		return fmt.Errorf("-max-connections %d would let clients take the open files that the database needs: "+
+			"use %d or less, or raise the hard limit of open files, which is %d", c.maxConnections, safe, files)
+	}
+	return nil
+}
+
 func (c *config) makeDirectories() error {
 	if c.postgres != "" {
 		return nil
@@ -231,7 +240,8 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 	if p.ownsProgram && c.logFormat+c.logLevel != "" {
 		slog.SetDefault(logger)
 	}
-	options := append([]banyan.Option{banyan.WithTransport(c.transport(directory)), banyan.WithLogger(logger)}, p.node...)
+	transport := c.transport(directory)
+	options := append([]banyan.Option{banyan.WithTransport(transport), banyan.WithLogger(logger)}, p.node...)
 	node, err := banyan.Start(c.node, options...)
 	var listen *net.OpError
 	switch {
@@ -239,6 +249,13 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 		return nil, inUse(err, "port")
 	case err != nil:
 		return nil, inUse(err, "node")
+	}
+	// The variable may be meant for the banyan command, if the program's transport has certificates.
+	own, _ := node.Transport().(*dist.Transport)
+	if c.tls != "" && own != transport && (own == nil || !own.BeyondCookie()) {
+		err := fmt.Errorf("%s has no effect on the transport in service.With, so connections would not be encrypted: "+
+			"set dist.Config.TLS, or leave out that transport", c.sources["tls"])
+		return nil, errors.Join(err, node.Stop(context.Background()))
 	}
 	latency.Of(node).Enable()
 	return node, nil

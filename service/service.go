@@ -130,7 +130,8 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 }
 
 // With passes node options, such as [banyan.WithWorkers], to [banyan.Start]. If they include a transport, the service
-// ignores -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
+// ignores -cookie-file, -other-cookie-file, -cookie-group, -port and -epmd. With -tls, it does not start unless that
+// transport authenticates its peers by more than the cookie.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }

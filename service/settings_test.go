@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -179,5 +181,25 @@ func TestIgnoredSettingStopsTheStart(t *testing.T) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		})
+	}
+}
+
+func TestConnectionsLeaveFilesForTheDatabase(t *testing.T) {
+	c, err := readSettings(nil, "-max-connections", "4000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for files, refused := range map[int]bool{0: false, 4096: true, 8192: false} {
+		if err := c.checkOpenFiles(files); (err != nil) != refused {
+			t.Errorf("%d files: got %v", files, err)
+		}
+	}
+}
+
+func TestTLSIsNotIgnoredForOwnTransport(t *testing.T) {
+	plain := dist.New(dist.Config{Cookie: "a-secret-of-this-test", NoListen: true})
+	err := Run(t.Context(), "shop", alone(t, "-tls", "tls.conf"), With(banyan.WithTransport(plain)))
+	if !strings.Contains(fmt.Sprint(err), "set dist.Config.TLS") {
+		t.Errorf("got %v", err)
 	}
 }
