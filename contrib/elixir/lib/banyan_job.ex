@@ -51,7 +51,7 @@ defmodule Banyan.Worker do
     * `{:cancel, reason}` - the job is dropped, and the service logs the reason.
     * `{:discard, reason}` - the job becomes a dead letter at once.
 
-  Any other result counts as `:ok`, and is logged as a warning.
+  With any other result, the job becomes a dead letter at once.
 
   A crash is logged as an error, with the `Logger` metadata `:crash_reason`, and the job's id in `:banyan_job`.
   """

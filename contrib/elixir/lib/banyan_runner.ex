@@ -180,9 +180,12 @@ defmodule Banyan.Runner do
 
   defp outcome({:snooze, other}, _job), do: failure(:error, "invalid snooze #{inspect(other)}: use a number of seconds")
 
+  # Nothing shows whether the job has succeeded. A retry could repeat its effect, and :ok could lose it.
   defp outcome(other, job) do
-    Logger.warning("#{inspect(job.worker)}.perform/1 returned #{inspect(other)}, which counts as :ok")
-    {:ok, "", 0}
+    failure(
+      :discard,
+      "#{inspect(job.worker)}.perform/1 must return :ok or {:error, reason}, but returned #{inspect(other)}"
+    )
   end
 
   defp stopping, do: {:stopping, "the Elixir node is stopping", 0}

@@ -40,6 +40,13 @@ defmodule CrashTest do
     assert {:gone, [_ | _]} = crash_reason(fn -> exit(:gone) end)
   end
 
+  test "an unknown result does not count as success" do
+    job = %{id: "id", worker: __MODULE__, attempt: 1, args: fn -> false end, owner: self(), timeout: nil}
+    send(Banyan.Runner.whereis(Crashing), {:perform, job})
+    assert_receive {:discard, text, 0}
+    assert text =~ "returned false"
+  end
+
   test "a job that is killed at its timeout is logged" do
     assert crash_reason(fn -> receive do: (:never -> :ok) end, 1) == {:timeout, []}
   end
