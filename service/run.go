@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/clusterhook"
@@ -46,6 +47,13 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := c.checkLookalikes(); err != nil {
 		return err
 	}
+	if err := c.checkOpenFiles(admission.OpenFiles()); err != nil {
+		return err
+	}
+	unused, err := c.checkOtherData()
+	if err != nil {
+		return err
+	}
 	if err := c.makeDirectories(); err != nil {
 		return err
 	}
@@ -64,8 +72,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer outcome.LogTo(logqueue.Of(s.Node))()
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	if c.postgres == "" && c.warnOfOtherData(logqueue.Of(s.Node)) {
-		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
+	if len(unused) > 0 {
+		logqueue.Of(s.Node).Warn("data directory also has unused databases", "unused", unused, "using", c.dataDir(),
+			"remedy", "delete them if they are obsolete; until then, no backup expires")
+		c.backupKeep = math.MaxInt // if they have the real data, their backups must not be displaced
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.Refused
@@ -75,20 +85,18 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 
 	s.connections = admission.NewConnections(c.maxConnections, admission.OpenFiles())
 	s.connections.Watch(monitor)
-	if safe := admission.DefaultLimit(admission.OpenFiles()); safe > 0 && c.maxConnections > safe {
-		logqueue.Of(s.Node).Warn("-max-connections cuts into the open files that are reserved for the database", "safe", safe,
-			"remedy", "raise the hard limit of open files")
-	}
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users, Local: adminRoles[c.adminRole]}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpLimits{maxBody: 1 << 20, stallTimeout: headerTimeout, idleTimeout: time.Minute}
-		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, false, failed)
+		pages := friend.Of[observer.Observer]().NewForService(s.Node, view)
+		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(pages, users), limits), limits, false, failed)
 		if err != nil {
 			return err
 		}
 		defer end(server.close)
+		defer friend.Of[observer.Observer]().Publish(pages, server.address)()
 	}
 	if p.http != nil {
 		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, true, failed)
@@ -97,8 +105,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		}
 		stopHTTP = s.stopper(server, c.stopTimeout)
 		defer end(stopHTTP)
-	} else if c.sources["http"] != "" && c.admin == "" {
-		logqueue.Of(s.Node).Warn("-http is ignored: the service has no routes", "remedy", "set -admin for /health/ready and metrics")
 	}
 
 	if err := startScope(s.Node, pg.Default); err != nil {
@@ -141,9 +147,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.admission.Watch(monitor)
 	if c.observer != "" {
 		o, err := friend.Of[observer.Observer]().StartForService(s.Node, c.observer, view)
-		if errors.Is(err, observer.ErrOpen) {
-			return fmt.Errorf("-observer %s: other machines could reach this address: set -admin-auth, or listen on 127.0.0.1", c.observer)
-		} else if err != nil {
+		if err != nil {
 			return inUse(err, "observer")
 		}
 		defer end(o.Close)
@@ -195,9 +199,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 }
 
 func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier, w *damageWatch) (err error) {
-	if c.driver == nil && os.Getenv(variable("postgres")) != "" {
-		logqueue.Of(s.Node).Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
-	}
 	s.waitsFor("the other nodes", n)
 	defer warnOfStalledPod(logqueue.Of(s.Node), name, os.Getenv)()
 	if err := s.join(ctx, c.membership(name)); err != nil {
@@ -208,6 +209,15 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report,
 		Lease: c.embeddedLease, Machine: c.machine})
 	return err
+}
+
+// checkOpenFiles refuses a limit of connections with which clients could stop the database. 0 files is no limit.
+func (c *config) checkOpenFiles(files int) error {
+	if safe := admission.DefaultLimit(files); safe > 0 && c.maxConnections > safe {
+		return fmt.Errorf("-max-connections %d would let clients take the open files that the database needs: "+
+			"use %d or less, or raise the hard limit of open files, which is %d", c.maxConnections, safe, files)
+	}
+	return nil
 }
 
 func (c *config) makeDirectories() error {
@@ -230,7 +240,8 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 	if p.ownsProgram && c.logFormat+c.logLevel != "" {
 		slog.SetDefault(logger)
 	}
-	options := append([]banyan.Option{banyan.WithTransport(c.transport(directory)), banyan.WithLogger(logger)}, p.node...)
+	transport := c.transport(directory)
+	options := append([]banyan.Option{banyan.WithTransport(transport), banyan.WithLogger(logger)}, p.node...)
 	node, err := banyan.Start(c.node, options...)
 	var listen *net.OpError
 	switch {
@@ -238,6 +249,13 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 		return nil, inUse(err, "port")
 	case err != nil:
 		return nil, inUse(err, "node")
+	}
+	// The variable may be meant for the banyan command, if the program's transport has certificates.
+	own, _ := node.Transport().(*dist.Transport)
+	if c.tls != "" && own != transport && (own == nil || !own.BeyondCookie()) {
+		err := fmt.Errorf("%s has no effect on the transport in service.With, so connections would not be encrypted: "+
+			"set dist.Config.TLS, or leave out that transport", c.sources["tls"])
+		return nil, errors.Join(err, node.Stop(context.Background()))
 	}
 	latency.Of(node).Enable()
 	return node, nil

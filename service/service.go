@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/service/internal/admission"
@@ -129,7 +130,8 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 }
 
 // With passes node options, such as [banyan.WithWorkers], to [banyan.Start]. If they include a transport, the service
-// ignores -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
+// ignores -cookie-file, -other-cookie-file, -cookie-group, -port and -epmd. With -tls, it does not start unless that
+// transport authenticates its peers by more than the cookie.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }
@@ -196,7 +198,11 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 	if p.driver != nil {
 		c.addDriver(p.driver)
 	}
-	if err := c.read(args, os.LookupEnv); err != nil {
+	err := c.read(args, os.LookupEnv)
+	if err == nil && c.checkState == "" {
+		err = errors.Join(setting.CheckVariables(os.Environ()), p.checkUnused(c, setting.Getenv))
+	}
+	if err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return err
 		}

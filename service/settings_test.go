@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -149,5 +151,55 @@ func TestUsersWithAnyLineEnding(t *testing.T) {
 		if err != nil || users[0].Secret != "0123456789abcdef" {
 			t.Errorf("%q: %v", end, err)
 		}
+	}
+}
+
+func TestEverySettingIsAKnownVariable(t *testing.T) {
+	c := newConfig("shop", nil, io.Discard)
+	c.addTCP()
+	c.addDriver(nil)
+	c.flags.VisitAll(func(f *flag.Flag) {
+		if err := setting.CheckVariables([]string{variable(f.Name) + "=1"}); (err == nil) != isSetting(f) {
+			t.Errorf("-%s: got %v: list the settings in internal/setting/variables.go", f.Name, err)
+		}
+	})
+}
+
+func TestIgnoredSettingStopsTheStart(t *testing.T) {
+	for entry, want := range map[string]string{
+		"BANYAN_DATA_DIR=/data":            "did you mean BANYAN_DATA?",
+		"BANYAN_POSTGRES=postgres:///shop": "pass postgres.Backend()",
+		"BANYAN_POSTGRES_LEASE=5s":         "pass postgres.Backend()",
+		"BANYAN_TCP=127.0.0.1:0":           "pass service.TCP",
+		"BANYAN_HTTP=127.0.0.1:0":          "pass service.HTTP",
+	} {
+		t.Run(entry, func(t *testing.T) {
+			name, value, _ := strings.Cut(entry, "=")
+			t.Setenv(name, value)
+			err := Run(t.Context(), "shop", []string{"-print-config"})
+			if status(err, io.Discard) != 2 || !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestConnectionsLeaveFilesForTheDatabase(t *testing.T) {
+	c, err := readSettings(nil, "-max-connections", "4000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for files, refused := range map[int]bool{0: false, 4096: true, 8192: false} {
+		if err := c.checkOpenFiles(files); (err != nil) != refused {
+			t.Errorf("%d files: got %v", files, err)
+		}
+	}
+}
+
+func TestTLSIsNotIgnoredForOwnTransport(t *testing.T) {
+	plain := dist.New(dist.Config{Cookie: "a-secret-of-this-test", NoListen: true})
+	err := Run(t.Context(), "shop", alone(t, "-tls", "tls.conf"), With(banyan.WithTransport(plain)))
+	if !strings.Contains(fmt.Sprint(err), "set dist.Config.TLS") {
+		t.Errorf("got %v", err)
 	}
 }
