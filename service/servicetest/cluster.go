@@ -162,6 +162,7 @@ func parse(t *testing.T, list []any) serviceParts {
 
 func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*Cluster)) {
 	t.Helper()
+	outer := t
 	synctest.Test(t, func(t *testing.T) {
 		if parts.rehearsal != nil {
 			parts.rehearsal.begin(t)
@@ -206,9 +207,17 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 		}
 		if !t.Failed() {
 			c.Pass(settleTime)
+			defer func() {
+				if outer.Skipped() { // f has only that one. Its exit from this goroutine would count as a failure.
+					t.SkipNow()
+				}
+			}()
 			f(c)
 		}
 	})
+	if outer.Skipped() {
+		outer.SkipNow()
+	}
 }
 
 // start starts the parts of a service on a running node. The caller must call end, also after an error: a node that
