@@ -230,8 +230,6 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 				// Only the callers of other messages get this reason, and their values are not taken.
 				err = errors.New(err.Error())
 			}
-		} else if o.Err == nil {
-			a.work().warnOfFailedReminder()
 		}
 	}
 	a.machine.endTurn()

@@ -23,7 +23,7 @@ type turnWork struct {
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder
 	turnID      string // "" until TurnID needs one
-	refused     error  // a post or job failed, so the turn must
+	refused     error  // a post, job or reminder failed, so the turn must
 	atomic      bool   // it rolls back on an error, also with Saved
 	absent      bool   // its message was not handled, because the entity does not exist
 	written     bool   // a handler that may write has returned, and a Behaviour may run further ones
@@ -32,10 +32,9 @@ type turnWork struct {
 	// turn with an effect is stored, and a retry would get it again.
 	staysDirty bool
 
-	before         []byte // the fingerprint before a read-only turn on a strict node
-	failedReminder *failedReminder
-	afterCommit    commitWatcher // or nil
-	causes         []*cause      // of its posts and reminders; a Behaviour may handle several
+	before      []byte        // the fingerprint before a read-only turn on a strict node
+	afterCommit commitWatcher // or nil
+	causes      []*cause      // of its posts and reminders; a Behaviour may handle several
 }
 
 var turnWorks = sync.Pool{New: func() any { return new(turnWork) }}

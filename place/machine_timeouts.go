@@ -3,7 +3,7 @@
 package place
 
 import (
-	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -121,7 +121,11 @@ func remindersAfterEdit(list []store.Reminder, old *decodedState, next decodedSt
 
 // refuse fails the turn if err is not nil: no handler could see that error.
 func (m *hostedMachine) refuse(err error) {
-	if w := m.a.work(); err != nil && !m.a.frozen {
-		w.refused = cmp.Or(w.refused, fmt.Errorf("the timeout of a saved state machine is a reminder: %w", err))
+	w := m.a.work()
+	if err == nil || m.a.frozen {
+		return
+	}
+	if w.refused == nil || errors.Is(w.refused, err) { // Remind has refused the turn, but its error does not name the cause
+		w.refused = fmt.Errorf("the timeout of a saved state machine is a reminder: %w", err)
 	}
 }

@@ -65,7 +65,7 @@ var errTurnKilled = fmt.Errorf("the turn cannot commit, because its process was 
 // intercept runs the storing of a message inside the interceptor.
 func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error {
 	err := hooks.Intercept(ctx, false, kind, to, message, store)
-	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil && kind != "reminder" {
+	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil {
 		a.work().refuseTurn(err)
 	}
 	return err

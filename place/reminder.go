@@ -59,7 +59,7 @@ const (
 // the handler fails, the reminder is retried like a post, but does not block other reminders. See [MaxAttempts].
 //
 // An entity can have up to 1,000 reminders. Remind returns [ErrNoReminders] unless the caller is a [Transactional]
-// or [Saved] entity.
+// or [Saved] entity. If Remind returns an error, the turn fails, even if the handler ignores the error.
 func Remind(self *banyan.Self, name string, when time.Time, message any) error {
 	return remind(self, name, "", when, message)
 }
@@ -72,8 +72,7 @@ func Remind(self *banyan.Self, name string, when time.Time, message any) error {
 // [Cancel], or Remind with a nil message.
 func RemindEvery(self *banyan.Self, name string, interval time.Duration, message any) error {
 	if interval < minInterval {
-		return noteRemind(self, name, reflect.TypeOf(message),
-			fmt.Errorf("place: remind %q: invalid interval %v: use %v or more", name, interval, minInterval))
+		return failRemind(self, fmt.Errorf("place: remind %q: invalid interval %v: use %v or more", name, interval, minInterval))
 	}
 	return remind(self, name, recurrence.Every(interval), clockOf(self).Now().Add(interval), message)
 }
@@ -98,9 +97,17 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 func RemindCron(self *banyan.Self, name, schedule string, message any) error {
 	first, err := firstOfCron(schedule, clockOf(self).Now())
 	if err != nil {
-		return noteRemind(self, name, reflect.TypeOf(message), fmt.Errorf("place: remind %q: %w", name, err))
+		return failRemind(self, fmt.Errorf("place: remind %q: %w", name, err))
 	}
 	return remind(self, name, recurrence.Cron(schedule), first, message)
+}
+
+// failRemind makes the turn of self fail unless err is nil, and returns err.
+func failRemind(self *banyan.Self, err error) error {
+	if err != nil {
+		refuseTurnOf(self, err)
+	}
+	return err
 }
 
 func firstOfCron(schedule string, now time.Time) (time.Time, error) {
@@ -115,7 +122,7 @@ func firstOfCron(schedule string, now time.Time) (time.Time, error) {
 }
 
 func remind(self *banyan.Self, name, spec string, when time.Time, message any) (err error) {
-	defer func() { err = noteRemind(self, name, reflect.TypeOf(message), err) }()
+	defer func() { err = failRemind(self, err) }()
 	if carry.Users.Load() == 0 || message == nil {
 		return setReminder(self, self, name, spec, when, message)
 	}
@@ -157,9 +164,6 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 		return fail(fmt.Errorf("the entity has %d reminders, which is the limit", maxReminders))
 	}
 	stored, data, err := a.format.encodeReminder(reflect.ValueOf(message), strings.HasPrefix(name, timeoutPrefix))
-	if errors.Is(err, ErrStateTooLarge) {
-		a.work().refuseTurn(fail(err))
-	}
 	if err != nil {
 		return fail(err)
 	}

@@ -68,7 +68,7 @@ func TestRepeatingReminders(t *testing.T) {
 			p.Log = append(p.Log, time.Now().UTC().Format("15:04:05"))
 			return nil
 		})
-		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
+		_, err := s.try(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			for _, bad := range []string{"", "* * *", "61 * * * *", "0 0 30 2 *", "CRON_TZ=Nowhere/Else * * * * *", "TZ=", "CRON_TZ=UTC"} {
 				if err := place.RemindCron(self, "bad", bad, stamp); err == nil || !strings.Contains(err.Error(), "cron schedule") {
 					t.Errorf("schedule %q: %v", bad, err)
@@ -77,6 +77,12 @@ func TestRepeatingReminders(t *testing.T) {
 			if place.RemindEvery(self, "bad", 0, stamp) == nil {
 				t.Error("an interval of 0 was accepted")
 			}
+			return nil
+		}))
+		if err == nil {
+			t.Error("a turn with invalid reminders has committed")
+		}
+		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			return errors.Join(place.RemindCron(self, "cron", "* * * * *", stamp),
 				place.RemindEvery(self, "every", 25*time.Second, addCents(1)))
 		}))

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -260,12 +261,12 @@ func TestReportedInvalidCron(t *testing.T) {
 			"", "TZ=UTC", "CRON_TZ=", "CRON_TZ=Mars/Base 0 9 * * *", "0 0 30 2 *", "*/0 * * * *", "* * * * * *",
 			"60 * * * *", ", * * * *", "@every 0s", "@every -1s", "@reboot",
 		} {
-			w.do("a", func(_ *repState, self *banyan.Self) error {
-				if place.RemindCron(self, "r", schedule, repRing{schedule}) == nil {
-					w.t.Errorf("schedule %q was accepted", schedule)
-				}
-				return nil
+			_, err := w.try("a", func(_ *repState, self *banyan.Self) error {
+				return place.RemindCron(self, "r", schedule, repRing{schedule})
 			})
+			if err == nil || !strings.Contains(err.Error(), "cron schedule") {
+				w.t.Errorf("schedule %q: %v", schedule, err)
+			}
 		}
 		pass(2 * time.Second)
 		w.want("a", 0, "r")

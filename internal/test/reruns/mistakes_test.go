@@ -54,14 +54,12 @@ func TestSilentMistakesAreLoggedOnce(t *testing.T) {
 		}))
 		must(t, <-goCall(c.On(0), orders.Of("a"), handle(t, "correct", func(_ *Order, self *banyan.Self) error {
 			self.Go(func(ctx context.Context) error { return place.Post(ctx, wallets.Of("ann"), Gift{}) })
-			_ = place.Remind(self, "r", later, Do{})
 			return place.Remind(self, "r", later, Reminded{})
 		})))
 		c.Pass(time.Second)
 		expect(nil)
 
 		wrong := handle(t, "wrong", func(o *Order, self *banyan.Self) error {
-			_ = place.Remind(self, "r", later, Do{})
 			o.Done++
 			return place.Post(self.Context(), wallets.Of("ann"), Gift{})
 		})
@@ -69,7 +67,7 @@ func TestSilentMistakesAreLoggedOnce(t *testing.T) {
 			must(t, <-goCall(c.On(0), orders.Of(key), wrong))
 		}
 		c.Pass(time.Second)
-		expect(map[string]int{"turn completed although Remind failed": 1, "post with self.Context() does not commit with its turn": 1})
+		expect(map[string]int{"post with self.Context() does not commit with its turn": 1})
 		expectAccount(t, c.On(0), wallets.Of("ann"), "", Account{Cents: 40, TopUps: 4})
 	}, orders, wallets, service.With(banyan.WithLogger(slog.New(log))))
 }
