@@ -172,7 +172,7 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 	}
 	waiting := len(list)
 	for t := range r.timers {
-		if !timers || t.typed == nil || t.every != 0 || !t.stop() {
+		if !timers || t.typed == nil || t.every != 0 || t.isHeld() || !t.stop() {
 			continue
 		}
 		if e, err := t.typed(p); err == nil {

@@ -13,6 +13,9 @@ import (
 )
 
 // Timer sends a message to its process later, or again and again. It ends with the process.
+//
+// In a handler of a process that package place saves with each turn, starting or stopping a timer is part of the turn:
+// the timer does not fire before the turn has committed, and a rollback undoes the start or the stop.
 type Timer struct {
 	p     *Self
 	every time.Duration // 0: once
@@ -26,6 +29,7 @@ type Timer struct {
 	t       *time.Timer
 	due     int64 // on the node's clock
 	stopped bool
+	timerHold
 }
 
 // SendAfter delivers m to this process (to Info, or Receive) after d. Timers pass the mailbox's bounds.
@@ -101,6 +105,7 @@ const timerCast = 1
 
 func (t *Timer) begin(d time.Duration) *Timer {
 	p := t.p
+	t.holdStart()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dead.Load() {
@@ -149,7 +154,8 @@ func infoValue(e *envelope) any {
 
 func (t *Timer) fire() {
 	t.mu.Lock()
-	if t.stopped {
+	if t.stopped || t.holds > 0 {
+		t.overdue = true
 		t.mu.Unlock()
 		return
 	}
@@ -188,6 +194,9 @@ func (t *Timer) taken() {
 
 // Stop ends the timer and reports whether it had yet to fire. A message that is queued already still comes.
 func (t *Timer) Stop() bool {
+	if pending, held := t.holdStop(); held {
+		return pending
+	}
 	t.forget()
 	return t.stop()
 }
@@ -195,7 +204,7 @@ func (t *Timer) Stop() bool {
 func (t *Timer) stop() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	was := !t.stopped
+	was := !t.stopped && !t.stopping
 	t.stopped = true
 	if t.t != nil {
 		t.t.Stop()

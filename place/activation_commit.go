@@ -307,9 +307,10 @@ func (a *activation) hasReplied() bool {
 	return slices.ContainsFunc(a.pending, func(o output) bool { return o.reply != nil && o.turn == a.turn })
 }
 
-// rejectTurn drops the casts of the open turn, and turns the replies that it gave into errors.
+// rejectTurn drops the casts and timers of the open turn, and turns the replies that it gave into errors.
 func (a *activation) rejectTurn(cause error) {
 	a.work().takeChanges()
+	a.work().takeTimers().settle(false)
 	var outcome []byte
 	if a.cause.Load() != nil {
 		outcome = encodeOutcome(nil, cause)
@@ -383,12 +384,14 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 		a.queue = append(a.queue, output{reply: work.afterCommit, seq: a.staged.seq})
 	}
 	work.afterCommit = nil
+	timers := a.queueTimers(work.takeTimers())
 	if erases && a.phase < flushing {
 		a.erased = true
 	}
 	busy, stops := a.staged.seq != before || len(a.queue) > 0, a.phase == stopping
 	full = len(a.queue) >= maxHeld || a.queueSize >= maxHeldSize || len(a.batches) > 2
 	a.mu.Unlock()
+	timers.settle(true)
 	if busy {
 		a.advance()
 	}

@@ -448,6 +448,7 @@ func (a *activation) abandon(reason error) {
 	}
 	a.backoffs.failOpen(reason)
 	a.mu.Unlock()
+	a.work().takeTimers().settle(false)
 	a.frozen = true
 	for _, o := range dropped {
 		o.fail(reason)

@@ -14,11 +14,12 @@ type turnWork struct {
 
 	changes   store.Changes // that have not been staged
 	posts     []rankedPost  // among the changes
-	itemsSize int           // of the posts, jobs, log entries and statements among them
-	castsSize int           // of the casts that are held
-	due       int           // posts and jobs among the changes that are not delayed
-	numbered  int           // log entries among the changes that have their numbers
-	reserves  bool          // it may have set commitState.reserved
+	timers    timerChanges
+	itemsSize int  // of the posts, jobs, log entries and statements among them
+	castsSize int  // of the casts that are held
+	due       int  // posts and jobs among the changes that are not delayed
+	numbered  int  // log entries among the changes that have their numbers
+	reserves  bool // it may have set commitState.reserved
 
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder

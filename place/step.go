@@ -34,6 +34,9 @@ func (a *activation) stepAfterCommit(err error) {
 
 // stepBeforeSend reports that a held output is about to leave.
 func (a *activation) stepBeforeSend(o output) {
+	if _, timers := o.reply.(*heldTimers); timers {
+		return
+	}
 	if o.reply != nil {
 		a.tenure.p.step("before reply", a.name)
 	} else {

@@ -57,6 +57,8 @@ type Gate[P any] interface {
 	HoldsCasts(to reflect.Type) bool
 	// Cast takes over a message of about size bytes.
 	Cast(c Cast, to reflect.Type, size int) error
+	// HoldTimer takes over the start or the stop of a timer, or reports false if that takes effect immediately.
+	HoldTimer(c TimerChange) bool
 	// Flush runs before a blocking call, and returns when all earlier output has left.
 	Flush() error
 
@@ -118,6 +120,13 @@ func Plain(r Reply) bool {
 
 // Cast sends a held message. It may block as banyan.Cast does.
 type Cast func() error
+
+// TimerChange is the start or the stop of a timer, which does not fire until the change is settled.
+type TimerChange interface {
+	// Settle applies the change if its turn has committed, and otherwise undoes it. It must be called once, on any
+	// goroutine, and does not block.
+	Settle(committed bool)
+}
 
 // LateFunc receives a cast from another node whose process has exited. It must not block.
 type LateFunc func(to term.PID, message any, carried carry.Set)

@@ -51,3 +51,69 @@ func TestFailedReminderFailsTheTurn(t *testing.T) {
 		}, purses)
 	}
 }
+
+func TestTimersRollBackWithTheirTurn(t *testing.T) {
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		ann := purses.Of("ann")
+		var kept, stopped *banyan.Timer
+		must(t, runScript(c, ann, func(p *purse, self *banyan.Self) error {
+			p.Log = []string{"stored"}
+			kept = banyan.CastAfter[*purse](self, time.Second, addCents(1))
+			stopped = banyan.CastAfter[*purse](self, time.Minute, addCents(10))
+			return nil
+		}))
+		err := runScript(c, ann, func(_ *purse, self *banyan.Self) error {
+			banyan.CastAfter[*purse](self, 0, addCents(100))
+			banyan.CastEvery[*purse](self, time.Second, addCents(1000))
+			if !kept.Stop() || kept.Stop() {
+				t.Error("only the first Stop must report true")
+			}
+			pass(2 * time.Second) // three timers become due
+			return errDeclined
+		})
+		if !errors.Is(err, errDeclined) {
+			t.Fatalf("got %v, want %v", err, errDeclined)
+		}
+		must(t, runScript(c, ann, func(*purse, *banyan.Self) error {
+			stopped.Stop()
+			return nil
+		}))
+		c.Pass(2 * time.Minute)
+		expectPurse(t, c, ann, 1)
+	}, purses)
+}
+
+// The casts in the mailbox of an entity that crashes are kept for its restart.
+func TestTimerOfCrashedTurnDoesNotFire(t *testing.T) {
+	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
+		purses := place.Entities("purse", newPurse, mode, place.Shards(1))
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			must(t, banyan.Cast(c.On(0), purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
+				banyan.CastAfter[*purse](self, 0, addCents(100))
+				pass(time.Second)
+				return errDeclined
+			})))
+			c.Pass(time.Minute)
+			expectPurse(t, c, purses.Of("ann"), 0)
+		}, purses)
+	}
+}
+
+func TestTimerWaitsForTheCommit(t *testing.T) {
+	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		must(t, runScript(c, purses.Of("ann"), func(p *purse, self *banyan.Self) error {
+			p.Cents = 1
+			banyan.CastAfter[*purse](self, 0, do(func(p *purse, self *banyan.Self) error {
+				if _, stored, err := purses.Peek(self.Context(), "ann"); stored && err == nil {
+					p.Cents++
+				}
+				return nil
+			}))
+			return nil
+		}))
+		c.Pass(time.Second)
+		expectPurse(t, c, purses.Of("ann"), 2)
+	}, purses)
+}
