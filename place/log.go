@@ -27,7 +27,6 @@ type logType struct {
 	name  string
 	entry reflect.Type
 	keep  time.Duration // 0: for ever
-	gaps  bool          // see ReportGaps
 	kinds []*entityKind // as for an index
 }
 
@@ -58,7 +57,6 @@ func (e Logged[T]) LogCursor() string { return e.Cursor }
 // LogOption configures a [Log].
 type LogOption struct {
 	keep time.Duration
-	gaps bool // it is ReportGaps, and not Keep
 }
 
 // Keep applies to a [Log]. It sets the retention period: an entry is deleted in the background once it is older
@@ -95,11 +93,7 @@ const (
 func Log[T any](name string, opts ...LogOption) *KeyLog[T] {
 	l := &logType{name: name, entry: reflect.TypeFor[T]()}
 	for _, o := range opts {
-		if o.gaps {
-			l.gaps = true
-		} else {
-			l.keep = o.keep
-		}
+		l.keep = o.keep
 	}
 	return &KeyLog[T]{l}
 }

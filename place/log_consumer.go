@@ -85,12 +85,10 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 
 func (p *Placer) logsOf(d *declaration) *logs.Kind {
 	keep := map[string]time.Duration{}
-	marked := map[string]bool{}
 	for _, l := range d.logs {
 		keep[l.name] = l.keep
-		marked[l.name] = l.gaps
 	}
-	return &logs.Kind{Memory: p.memory, Name: d.name, Keep: keep, Marked: marked, Node: p.node, Clock: p.clock,
+	return &logs.Kind{Memory: p.memory, Name: d.name, Keep: keep, Node: p.node, Clock: p.clock,
 		Step: p.step, Scheduler: consumerScheduler{p.office, d.name}}
 }
 

@@ -15,17 +15,10 @@ func init() {
 	banyan.RegisterCall[logGapsQuery]("") // it may get fields
 }
 
-// ErrGap is returned by [KeyLog.Follow] when entries after the follower's cursor are missing from a log that was
-// declared with [ReportGaps].
+// ErrGap is returned by [KeyLog.Follow] if an entry or edit after the follower's cursor has expired, or if the entity
+// has been deleted. To recover, discard what you have built from the entries, and call Follow again with "" or [Last].
+// service.Stream sends the error as an event of type "gap".
 var ErrGap = errors.New("the log has a gap")
-
-// ReportGaps applies to a [Log]. It makes [KeyLog.Follow] stop with [ErrGap] if an entry or edit after the
-// follower's cursor has expired, or if the entity has been deleted. To recover, call Follow again with "" or
-// [Last]. service.Stream sends the error as an event of type "gap".
-//
-// To detect gaps, the log stores the cursor and time of each key's last expired entry, and of any later entries
-// that were deleted.
-func ReportGaps() LogOption { return LogOption{gaps: true} }
 
 // afterGap is a cursor that Follow takes for "". An empty id would make a browser fall back on the cursor in its URL.
 var afterGap = string(store.NewSeq(0, 0))

@@ -165,7 +165,7 @@ func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 //
 // Follow does not start the entity. All followers of a key on a node share one copy of each new entry, and a slow
 // follower holds one page in memory. A follower skips entries that were deleted more than five seconds before it
-// reaches them. It also skips expired entries, unless the log has [ReportGaps].
+// reaches them. If entries expire or the entity is deleted, it gets [ErrGap].
 //
 // The iteration continues until the caller stops it or an error is yielded. The errors are those of [Kind.Watch],
 // [ErrInvalidPage] for an invalid cursor, and [ErrGap].
@@ -220,7 +220,7 @@ func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f
 		}
 	}
 	r, f.Query, err = l.query(ctx, key, cursor)
-	f.Query.Gaps = l.gaps
+	f.Query.Gaps = true
 	f.Read = func(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
 		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
 	}

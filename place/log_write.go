@@ -98,11 +98,8 @@ func (k *KeyLog[T]) Delete(self *banyan.Self, cursor string) error {
 			return err
 		}
 		stored.Data, stored.Gone = nil, true
-		changes := []store.LogEntry{stored, store.NewEdit(store.Deletion, stored, w.a.clock().Now().UnixMicro())}
-		if k.l.gaps { // the entry may be the cursor of a follower
-			changes = append(changes, store.DeletionMark(stored, k.l.keep > 0))
-		}
-		return w.addLogEntries(changes...)
+		edit := store.NewEdit(store.Deletion, stored, w.a.clock().Now().UnixMicro())
+		return w.addLogEntries(stored, edit, store.DeletionMark(stored, k.l.keep > 0)) // it may be the cursor of a follower
 	})
 }
 

@@ -26,7 +26,7 @@ type diary struct{ First, Second string }
 // writeDiary appends two entries, and keeps their cursors.
 type writeDiary struct{}
 
-var diaryLog = place.Log[int]("days", place.Keep(10*time.Second), place.ReportGaps())
+var diaryLog = place.Log[int]("days", place.Keep(10*time.Second))
 
 func (writeDiary) Call(d *diary, self *banyan.Self) (_ bool, err error) {
 	d.First, err = diaryLog.Add(self, 1)

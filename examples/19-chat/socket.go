@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"net/http"
 	"time"
@@ -15,6 +16,9 @@ import (
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
+
+// statusGap closes the socket of a client whose next messages have expired.
+const statusGap websocket.StatusCode = 4410
 
 // socket sends a member what happens in a room. A client that connects again passes its last cursor, and misses no
 // message.
@@ -64,6 +68,9 @@ func keepAlive(ctx context.Context, ws *websocket.Conn) error {
 func forward[T any](conn *websocket.Conn, closeSocket func(), name string, values iter.Seq2[T, error]) {
 	defer closeSocket()
 	for value, err := range values {
+		if errors.Is(err, place.ErrGap) {
+			conn.Close(statusGap, "connect again without a cursor")
+		}
 		if err != nil {
 			return
 		}

@@ -45,8 +45,8 @@ type Event struct {
 }
 
 var (
-	live       = place.Log[Event]("live", place.Keep(time.Hour), place.ReportGaps()) // all events
-	transcript = place.Log[Event]("transcript")                                      // all but the drafts
+	live       = place.Log[Event]("live", place.Keep(time.Hour)) // all events
+	transcript = place.Log[Event]("transcript")                  // all but the drafts
 
 	conversations = place.Entities("conversation", func(context.Context, *banyan.Self) (*Conversation, error) {
 		return &Conversation{}, nil

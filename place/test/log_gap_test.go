@@ -82,7 +82,7 @@ func (r chatRooms) erase(t *testing.T, c *servicetest.Cluster, cursor string) {
 }
 
 func TestGapOnlyIfALaterEntryHasExpired(t *testing.T) {
-	r := newChatRooms(place.ReportGaps(), place.Keep(gapKeep))
+	r := newChatRooms(place.Keep(gapKeep))
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
 		on := []context.Context{c.On(1), c.Dial("cli@sim")}
 		connected := r.followSlowly(c.On(0), "a", "", 0)
@@ -109,22 +109,20 @@ func TestGapOnlyIfALaterEntryHasExpired(t *testing.T) {
 }
 
 func TestSlowFollowerLearnsOfAGap(t *testing.T) {
-	for name, opts := range map[string][]place.LogOption{"gap": {place.ReportGaps()}, "3": nil} {
-		r := newChatRooms(append(opts, place.Keep(gapKeep))...)
-		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
-			slow := r.followSlowly(c.On(0), "a", "", gapExpiry+time.Second)
-			r.say(t, c, "a", "1", "2")
-			c.Pass(gapExpiry)
-			r.say(t, c, "a", "3")
-			c.Pass(2 * time.Second)
-			slow.expect(t, "1", name)
-		}, r.kind)
-	}
+	r := newChatRooms(place.Keep(gapKeep))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		slow := r.followSlowly(c.On(0), "a", "", gapExpiry+time.Second)
+		r.say(t, c, "a", "1", "2")
+		c.Pass(gapExpiry)
+		r.say(t, c, "a", "3")
+		c.Pass(2 * time.Second)
+		slow.expect(t, "1", "gap")
+	}, r.kind)
 }
 
 func TestDeletedEntryIsNoGap(t *testing.T) {
 	for _, keep := range []time.Duration{0, gapKeep} {
-		r := newChatRooms(place.Keep(keep), place.ReportGaps())
+		r := newChatRooms(place.Keep(keep))
 		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 			on := []context.Context{c.On(0)}
 			cursors := r.say(t, c, "a", "1", "2")
@@ -146,7 +144,7 @@ func TestDeletedEntryIsNoGap(t *testing.T) {
 }
 
 func TestDeletedEntityIsAGap(t *testing.T) {
-	r := newChatRooms(place.ReportGaps())
+	r := newChatRooms()
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		on := []context.Context{c.On(0), c.Dial("cli@sim")}
 		cursor := r.say(t, c, "a", "1")[0]
@@ -163,7 +161,7 @@ func TestDeletedEntityIsAGap(t *testing.T) {
 
 // The follower has no entry and so no cursor, but it has passed the deleted entry.
 func TestDeletedEntityIsAGapAfterDeletedEntries(t *testing.T) {
-	r := newChatRooms(place.ReportGaps())
+	r := newChatRooms()
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		r.erase(t, c, r.say(t, c, "a", "1")[0])
 		connected := r.followSlowly(c.On(0), "a", "", 0)
@@ -176,22 +174,8 @@ func TestDeletedEntityIsAGapAfterDeletedEntries(t *testing.T) {
 	}, r.kind)
 }
 
-// A build without the option expires entries without leaving marks.
-func TestBuildWithoutMarksHidesNoGap(t *testing.T) {
-	r, old := newChatRooms(place.Keep(gapKeep), place.ReportGaps()), newChatRooms(place.Keep(gapKeep))
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
-		marked := r.say(t, c, "a", "1")[0]
-		c.Pass(gapExpiry)
-		must(t, c.Update(0, old.kind))
-		old.say(t, c, "a", "2")
-		c.Pass(gapExpiry)
-		must(t, c.Update(0, r.kind))
-		r.expectFrom(t, c, []context.Context{c.On(0)}, marked, "gap")
-	}, r.kind)
-}
-
 func TestBrowserContinuesAfterAGap(t *testing.T) {
-	r := newChatRooms(place.Keep(gapKeep), place.ReportGaps())
+	r := newChatRooms(place.Keep(gapKeep))
 	routes := func(*service.Service) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			service.Stream(w, req, r.log.Follow(req.Context(), "a", req.Header.Get("Last-Event-ID")))
@@ -229,7 +213,7 @@ func TestBrowserContinuesAfterAGap(t *testing.T) {
 
 // The entry at the cursor outlives the next one, because a failing consumer needs its replacement.
 func TestGapAfterAnEntryThatIsKept(t *testing.T) {
-	r := newChatRooms(place.Keep(gapKeep), place.ReportGaps())
+	r := newChatRooms(place.Keep(gapKeep))
 	var sink pickySink
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		cursors := r.say(t, c, "a", "1", "2")

@@ -41,7 +41,7 @@ func init() { banyan.RegisterCall[sayInRoom]("%say_in_room") }
 const quietApproval workflow.Signal[bool] = "approval"
 
 var (
-	quietLog   = place.Log[int]("history", place.Keep(time.Hour), place.ReportGaps())
+	quietLog   = place.Log[int]("history", place.Keep(time.Hour))
 	quietRooms = place.Entities("quiet", func(context.Context, *banyan.Self) (*quietRoom, error) { return &quietRoom{}, nil },
 		place.Transactional(), quietLog)
 	quietSockets  = registry.New[*quietRoom]("quiet-socket")

@@ -17,7 +17,7 @@ func (w *world) age() (found []Violation) {
 	w.mu.Unlock()
 	w.cluster.Pass(w.scenario.Age.std())
 	after := w.takeSnapshot(1)
-	if w.scenario.reportsGaps() && w.expires(journal) && w.countExecutions() == executions {
+	if w.expires(journal) && w.countExecutions() == executions {
 		if err := w.retrying(func(o operator) error { return o.checkExpiredLogs(before) }); err != nil {
 			after.failures = append(after.failures, err)
 		}

@@ -338,7 +338,7 @@ var injectedBugs = map[string]injectedBug{
 	"deleted-log-has-no-gap": bug("place/internal/store/log_mark.go",
 		"func (d *DB) findGap(tx *db.Tx, id shardID, q LogQuery, cut Seq, page *LogPage) error {",
 		"func (d *DB) findGap(tx *db.Tx, id shardID, q LogQuery, cut Seq, page *LogPage) error {\n	if BUG {\n		return nil\n	}",
-		(*Scenario).reportsGaps, wrongLog),
+		func(*Scenario) bool { return true }, wrongLog),
 	"step-is-not-interrupted": bug("workflow/journal_cancel.go",
 		"	if recent {", "	if recent || BUG {",
 		having(2, func(_ *plan, op *Op) bool { return op.has(Stoppable) && op.Takes > second }), ranAfterCancel),

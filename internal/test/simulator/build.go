@@ -204,9 +204,6 @@ func declareJournal[F fields[F]](w *world, b *build, dropped string) []place.Opt
 	if s, ok := w.scenario.setting(journal, keepOption); ok {
 		keep = append(keep, place.Keep(s.D.std()))
 	}
-	if w.scenario.reportsGaps() {
-		keep = append(keep, place.ReportGaps())
-	}
 	log := place.Log[Entry[F]](journal, keep...)
 	newEntry := func(m Message) Entry[F] {
 		var extra F

@@ -10,13 +10,10 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// This file checks place.ReportGaps. A follower that gets ErrGap forgets its entries and begins again, so in the end it
-// has exactly those of the log. Without the option it also has those of deleted entities: see checkLog.
+// This file checks place.ErrGap. A follower that gets it forgets its entries and begins again, so in the end it has
+// exactly those of the log.
 
-// gapsOption is place.ReportGaps for the journal.
-const gapsOption = "ReportGaps"
-
-func (s *Scenario) reportsGaps() bool { return s.sets(journal, gapsOption) }
+const gapFact = "gap"
 
 // gap is an ErrGap that the follower of a key has got.
 type gap struct {
@@ -28,9 +25,6 @@ type gap struct {
 
 // noteGap is called with mu held when a call of Follow has ended with ErrGap.
 func (w *world) noteGap(key, cursor string, began Duration) {
-	if !w.scenario.reportsGaps() {
-		w.fail(wrongLog, []string{"follower", gapsOption}, "the follower of %s got a gap at the cursor %q", key, cursor)
-	}
 	bare := cursor == "" && len(w.followed[key]) == 0
 	w.gaps = append(w.gaps, gap{key, bare, period{from: began, to: now()}})
 	delete(w.followed, key)
@@ -43,7 +37,7 @@ func (a *analysis) metGap(key string) bool {
 // checkGaps checks that each gap has a cause. No entry expires before the idle time.
 func (a *analysis) checkGaps() {
 	for _, g := range a.gaps {
-		process, facts := account+"/"+g.key, []string{"follower", gapsOption}
+		process, facts := account+"/"+g.key, []string{"follower", gapFact}
 		switch {
 		case !a.deleted(process) && len(a.restores) == 0:
 			a.report(wrongLog, facts, "the follower of %s got a gap, and nothing has deleted it", g.key)
@@ -69,7 +63,7 @@ func (o operator) checkExpiredLogs(before *snapshot) error {
 			}
 			if gap != (cursor != last) {
 				o.locked(func() {
-					o.fail(wrongLog, []string{"after idle time", gapsOption}, "a gap in %s after %s: %v; the last entry was %s", key, cursor, gap, last)
+					o.fail(wrongLog, []string{"after idle time", gapFact}, "a gap in %s after %s: %v; the last entry was %s", key, cursor, gap, last)
 				})
 			}
 		}

@@ -135,7 +135,7 @@ func (a *analysis) checkLog(key string, want []entryID, edited revisions, unsure
 		stored = slices.DeleteFunc(stored, func(e entry) bool { return e.cursor < list[0].cursor })
 		got = a.identities(stored, !a.restoredCluster())
 	}
-	forgetsDeleted := a.scenario.reportsGaps() && len(a.restores) == 0
+	forgetsDeleted := len(a.restores) == 0
 	if ids := a.identities(followed, !forgetsDeleted); !slices.Equal(ids, got) {
 		a.report(wrongLog, append(a.restoreFacts(), "follower"), "the follower of %s has %v, want %v", key, short(ids), short(got))
 		return

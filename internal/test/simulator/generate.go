@@ -95,9 +95,7 @@ func Generate(seed uint64) *Scenario {
 	g.addPurge()
 	g.addWaiting()
 	g.addLongSteps()
-	if g.oneIn(2) {
-		s.Settings = append(s.Settings, Setting{On: journal, Option: gapsOption})
-	}
+	g.oneIn(2) // the fixed seeds were chosen with this draw
 	g.addDistantBackup()
 	g.addUnordered()
 	g.addKeys()

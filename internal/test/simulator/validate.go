@@ -36,7 +36,7 @@ func (s *Scenario) validate() error {
 	errs = append(errs, oneOf("shape", s.First.Shape, allShapes))
 	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, consumer, mail, charge, payout, order, parcel, runsKind, jobsKind)
 	for _, setting := range s.Settings {
-		known := append(slices.Sorted(maps.Keys(options)), keepOption, gapsOption, "Cron")
+		known := append(slices.Sorted(maps.Keys(options)), keepOption, "Cron")
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))
 	}
 	actions := slices.Concat(slices.Sorted(maps.Keys(faults)), slices.Sorted(maps.Keys(commands)))

@@ -22,7 +22,6 @@ import (
 type Kind struct {
 	Name    string
 	Keep    map[string]time.Duration // the retention of each declared log; 0: unlimited
-	Marked  map[string]bool          // the logs that report gaps
 	Feeders []*Feeder
 	Node    *banyan.Node
 	Clock   *wallclock.Clock

@@ -117,7 +117,7 @@ func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
 		if len(list) > 0 {
 			last := list[len(list)-1].Seq
 			list = slices.DeleteFunc(list, func(e store.LogEntry) bool { return !p.free(latest(e)) })
-			if err := p.expire(log, list); err != nil {
+			if err := p.shard.Expire(p.tenure.Context(), list); err != nil {
 				return false, err
 			}
 			p.trimmed[log] = last
@@ -126,13 +126,6 @@ func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
 			return false, nil
 		}
 	}
-}
-
-func (p *cleaning) expire(log string, list []store.LogEntry) error {
-	if p.kind.Marked[log] {
-		return p.shard.Expire(p.tenure.Context(), list)
-	}
-	return p.shard.Drop(p.tenure.Context(), list)
 }
 
 // latestForms returns a function that gives the last replacement of an entry, if a consumer may not have had that, or

@@ -306,6 +306,12 @@ func (h *holder) deleteKey(key string) {
 // stored returns the data of the entries that a log has in the shard.
 func (h *holder) stored(log string) []string {
 	h.t.Helper()
+	return slices.DeleteFunc(h.feed(log), func(data string) bool { return data == "" })
+}
+
+// feed is stored, with "" for each mark.
+func (h *holder) feed(log string) []string {
+	h.t.Helper()
 	feed, err := h.shard.Feed(h.t.Context(), log, "", 1<<20)
 	must(h.t, err)
 	list, err := h.shard.WithData(h.t.Context(), feed, 1<<30)

@@ -9,7 +9,7 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// deleteMarked deletes an entry as a turn does in a log that reports gaps.
+// deleteMarked deletes an entry as a turn does.
 func (h *holder) deleteMarked(e store.LogEntry) {
 	e.Gone = true
 	h.add(e, store.NewEdit(store.Deletion, e, time.Now().UnixMicro()), store.DeletionMark(e, true))
@@ -18,7 +18,6 @@ func (h *holder) deleteMarked(e store.LogEntry) {
 func TestMarksAreFewAndGoWithTheirKey(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
 		k := e.kind(10 * time.Second)
-		k.Marked = map[string]bool{events: true}
 		e.consume(k, "sink")
 		h := e.start(k, 0)
 		for range 3 {
@@ -27,12 +26,12 @@ func TestMarksAreFewAndGoWithTheirKey(t *testing.T) {
 			}
 			h.add(entry("b", "b"))
 			pass(20 * time.Second)
-			expectList(t, "the feed", h.stored(events), "", "")
+			expectList(t, "the feed", h.feed(events), "", "")
 		}
 		h.deleteKey("a")
 		h.deleteKey("b")
 		settle()
-		expectList(t, "the feed of deleted keys", h.stored(events))
+		expectList(t, "the feed of deleted keys", h.feed(events))
 		left, err := h.shard.HasLogs(t.Context())
 		must(t, err)
 		expect(t, "rows are left", left, false)
@@ -42,18 +41,23 @@ func TestMarksAreFewAndGoWithTheirKey(t *testing.T) {
 func TestRetentionWithoutMarksRemovesThem(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
 		k := e.kind(time.Second)
-		k.Marked = map[string]bool{events: true}
 		marking := e.start(k, 0)
-		marking.add(entry("a", "a"))
+		cursor := marking.add(entry("a", "a"))[0].Seq
 		settle()
-		expectList(t, "the feed", marking.stored(events), "")
-		marking.lease.stop()
+		expectList(t, "the feed", marking.feed(events), "")
 
-		h := e.start(e.kind(time.Second), 0)
-		settle()
-		left, err := h.shard.HasLogs(t.Context())
+		// A build that knows no marks expires them like entries.
+		feed, err := marking.shard.Feed(t.Context(), events, "", 10)
+		must(t, err)
+		must(t, marking.shard.Drop(t.Context(), feed))
+		left, err := marking.shard.HasLogs(t.Context())
 		must(t, err)
 		expect(t, "rows are left", left, false)
+
+		// Later entries may have expired without a mark, so a gap cannot be ruled out.
+		page, err := e.space.Log(t.Context(), store.LogQuery{Log: events, Key: "a", From: cursor, Limit: 1, Gaps: true})
+		must(t, err)
+		expect(t, "a gap", page.Gap, true)
 	})
 }
 

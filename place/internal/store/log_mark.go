@@ -9,10 +9,9 @@ import (
 	"github.com/banyan-go/banyan/db"
 )
 
-// The numbers of a key's entries are not consecutive, so the entries that remain do not show whether one is missing. In
-// a log that reports gaps, a mark therefore takes the place of the last entry or edit of a key that has expired, and of
-// each entry that a turn has deleted. A reader has missed nothing if its cursor still has a row, and no mark of an
-// expiry follows it.
+// The numbers of a key's entries are not consecutive, so the entries that remain do not show whether one is missing. A
+// mark therefore takes the place of the last entry or edit of a key that has expired, and of each entry that a turn has
+// deleted. A reader has missed nothing if its cursor still has a row, and no mark of an expiry follows it.
 //
 // A mark is an id row (log_id.go) without an entry, and stays listed in the feed. A build that knows no marks takes it
 // for an entry that is gone, and its retention deletes it before any later entry. So such a build can cause a gap to be
@@ -86,7 +85,7 @@ func (d *DB) hasLogRow(tx *db.Tx, id shardID, e LogEntry) (bool, error) {
 	return exists, err
 }
 
-// Expire is Drop for a part of the feed of a log that reports gaps. It leaves a mark for each key.
+// Expire is Drop for a part of a feed that has expired. It leaves a mark for each key.
 func (s *Shard) Expire(ctx context.Context, feed []LogEntry) error {
 	byKey := map[string][]LogEntry{}
 	var keys []string

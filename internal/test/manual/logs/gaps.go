@@ -10,7 +10,7 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-var progress = place.Log[string]("progress", place.Keep(time.Hour), place.ReportGaps())
+var progress = place.Log[string]("progress", place.Keep(time.Hour))
 
 // View shows the progress of a task.
 type View interface {
