@@ -67,12 +67,15 @@ func (k *Kind[S]) operations() ([]exposed.Operation, error) {
 	// It waits until the state has another digest than the cursor.
 	watch := func(ctx context.Context, r exposed.Request) (any, error) {
 		var next exposed.Watched
-		err := k.watch(ctx, r.Key, func(v *version) bool {
+		err := k.watch(ctx, r.Key, func(from reader, v *stateVersion) (bool, error) {
 			if v.digest() == r.Cursor {
-				return true
+				return true, nil
 			}
-			next = exposed.Watched{State: view.of(v.state), Cursor: v.digest()}
-			return false
+			decoded, err := v.decode(ctx, from)
+			if err == nil {
+				next = exposed.Watched{State: view.of(decoded.value), Cursor: v.digest()}
+			}
+			return false, err
 		})
 		return next, err
 	}

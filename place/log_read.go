@@ -236,7 +236,7 @@ func follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
 		tail.Memory = local.p.memory.Open("windows")
 	}
 	ended := r.subscriptions().watch(ctx, r, id, tail, func(v *version) (more bool) {
-		more, err = f.CatchUp(ctx, v.state.(*logs.Window))
+		more, err = f.CatchUp(ctx, v.window)
 		return more
 	})
 	if errors.Is(err, logs.ErrForeignCursor) {
@@ -256,7 +256,7 @@ func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) 
 	if window == nil {
 		return nil, false, err
 	}
-	return &version{state: window}, more, nil
+	return &version{window: window}, more, nil
 }
 
 func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*version, bool) {
@@ -264,7 +264,7 @@ func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*versio
 	if window == nil {
 		return nil, ok
 	}
-	return &version{state: window}, true
+	return &version{window: window}, true
 }
 
 func (t *tailSource) close() { t.Memory.Close() }

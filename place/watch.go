@@ -4,6 +4,7 @@ package place
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -17,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -35,13 +37,13 @@ import (
 // The iteration continues until the caller stops it or an error is yielded. That happens when ctx is done, when a
 // state cannot be decoded, or when the database has been unavailable for ten seconds.
 //
-// States are read as by [Kind.Peek], except that all watchers on a node share the same value. The caller must not
-// modify it.
+// States are read as by [Kind.Peek], and the caller owns each of them.
 func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 	return func(yield func(S, error) bool) {
-		err := k.watch(ctx, key, func(v *version) bool {
-			state, _ := v.state.(S)
-			return yield(state, nil)
+		err := k.watch(ctx, key, func(r reader, v *stateVersion) (bool, error) {
+			decoded, err := v.decode(ctx, r)
+			state, _ := decoded.value.(S)
+			return err == nil && yield(state, nil), err
 		})
 		if err != nil {
 			var none S
@@ -50,14 +52,18 @@ func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 	}
 }
 
-// watch calls yield with each version of a key's state, until that returns false.
-func (k *entityKind) watch(ctx context.Context, key string, yield func(*version) bool) error {
+// watch calls yield with each version of a key's state, until that returns false or an error.
+func (k *entityKind) watch(ctx context.Context, key string, yield func(reader, *stateVersion) (bool, error)) error {
 	r, err := k.reader(ctx)
 	if err == nil {
 		err = checkKey(k.d.name, key)
 	}
 	if err == nil {
-		err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, &stateSource{r: r, key: key}, yield)
+		ended := r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, &stateSource{r: r, key: key}, func(v *version) (more bool) {
+			more, err = yield(r, v.state)
+			return more && err == nil
+		})
+		err = cmp.Or(ended, err)
 	}
 	if err != nil {
 		return fmt.Errorf("place: watch %s: %w", k.entityName(key), err)
@@ -139,11 +145,21 @@ func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error)
 		return nil, false, err
 	}
 	s.last = &stored
-	var decoded decodedState
-	if stored.Exists {
-		decoded, err = s.r.decode(ctx, stored)
+	return &version{state: &stateVersion{stored, sync.OnceValue(stored.digest)}}, false, nil
+}
+
+// stateVersion is a stored state that watchers share. Each decodes a value of its own.
+type stateVersion struct {
+	stored storedState
+	digest func() string
+}
+
+// decode returns a nil value if nothing is stored.
+func (v *stateVersion) decode(ctx context.Context, r reader) (decodedState, error) {
+	if !v.stored.Exists {
+		return decodedState{}, nil
 	}
-	return &version{state: decoded.value, digest: sync.OnceValue(stored.digest)}, false, err
+	return r.decode(ctx, v.stored)
 }
 
 func (s *stateSource) extend([]store.LogEntry, time.Time) (*version, bool) { return nil, false }
@@ -152,8 +168,8 @@ func (s *stateSource) close() {}
 
 // version is a published state, or the error that ends the subscription.
 type version struct {
-	state  any           // of the declaration's type, or a *logs.Window; nil if nothing is stored
-	digest func() string // of the stored state; nil for a log
+	state  *stateVersion // nil for a log
+	window *logs.Window  // nil for a state
 	err    error
 }
 
