@@ -106,6 +106,9 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 	c, x := p.c, r.o.executor
 	run.Local = e
 	e.saveHere = func(trail []byte) error { return c.SaveTrail(p.Parcel, trail) }
+	if _, err := p.beginOccurrence(); err != nil {
+		e.Interrupt()
+	}
 	if p.Inherited || p.Deaths > 0 {
 		// Without the note, the job could kill this node and the death would not be counted.
 		if c.Note(p.Parcel, run.ID, run.Node) != nil {
@@ -131,7 +134,16 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	if p.Inherited { // it may have killed its last holder, which countCrash has not seen
 		c.Update(p.Parcel, func(i *store.Item) { i.Deaths = max(i.Deaths, 1) })
 	}
-	for _, run.Node = range r.shuffledWorkers() {
+	workers, doubt := r.shuffledWorkers(), p.Doubt
+	var begun bool
+	if len(workers) > 0 {
+		var err error
+		begun, err = p.beginOccurrence()
+		if err != nil {
+			workers = nil
+		}
+	}
+	for _, run.Node = range workers {
 		// A job that kills this node leaves no holder to note it afterwards, so here it is noted first.
 		if here := run.Node == c.p.node.Name(); here && (p.Inherited || p.Deaths > 0) &&
 			(!r.o.executor.hasCapacity(r.t) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
@@ -158,6 +170,9 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 		r.follow(p, run)
 		wait()
 		return
+	}
+	if begun {
+		_ = p.storeDoubt(doubt) // otherwise the next holder runs one more occurrence
 	}
 	if p.Run != "" { // it never started
 		_ = c.Note(p.Parcel, "", "") // if the note stays, it costs the job one death

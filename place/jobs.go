@@ -102,8 +102,9 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 // schedule has the syntax of [RemindCron], and Start reports an invalid one. run receives the time at which the job
 // was added. The options and retries are those of [Jobs].
 //
-// After an outage, one job runs for all missed times. A new job replaces one that has not started or is waiting for
-// a retry. If nodes declare different schedules, that of the most recently started node is used.
+// After an outage, one job runs for all missed times. A new job replaces one that has not had its first attempt.
+// After that, a job is retried until it succeeds or becomes a [DeadLetter]. If nodes declare different schedules, that
+// of the most recently started node is used.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...Option) Placed {
 	t := Jobs(name, run, opts...).jobType
 	t.cron = schedule

@@ -28,7 +28,7 @@ func newCourier(t *tenure, d *declaration) *courier {
 	at, o := t.store.Address(), t.p.office
 	c := &courier{p: t.p, t: t, d: d, stream: at.Stream(), began: t.p.clock.Now().UnixMicro()}
 	c.Outbox = queue.New(queue.Config{Life: o.context, Spawn: o.spawn, Clock: t.p.clock, Failing: o.failing,
-		Memory: t.p.memory,
+		Memory: t.p.memory, Irrevocable: isAttemptedOccurrence,
 		Limits: nodelocal.Get[placehook.Limits](t.p.node),
 		Shard:  t.store, Token: t.token.Value(), Name: d.name, Keyed: d.shards != 0, Unlimited: d.name == deskKind}, c)
 	o.enter(at, c)

@@ -4,10 +4,13 @@ package place_test
 
 import (
 	"context"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
 )
 
 // It is not parallel, because any node of the process may report the Cron that is omitted.
@@ -37,4 +40,81 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 			t.Errorf("%d warnings of the omitted job, want 1", n)
 		}
 	}, log.option(), homeless, declare("dropped"))
+}
+
+func TestAttemptedCronOccurrenceIsNotReplaced(t *testing.T) {
+	for name, opts := range map[string][]place.Option{"default": nil, "interruptible": {place.Interruptible()}} {
+		var mu sync.Mutex
+		attempted, finished := map[string]bool{}, map[string]bool{}
+		failing := true
+		cron := place.Cron("report", "@every 10s", func(ctx context.Context, at time.Time) error {
+			mu.Lock()
+			id, fails := place.JobID(ctx), failing
+			attempted[id] = true
+			if !fails {
+				finished[id] = true
+			}
+			mu.Unlock()
+			if !fails {
+				return nil
+			}
+			pass(time.Duration(at.Second()%20) * 1500 * time.Millisecond) // some are running at the next time
+			return place.NotNow(errDeclined, 25*time.Second)
+		}, opts...)
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			c.Pass(65 * time.Second)
+			mu.Lock()
+			failing = false
+			mu.Unlock()
+			c.Pass(2 * time.Minute)
+			mu.Lock()
+			defer mu.Unlock()
+			if len(attempted) < 17 || len(finished) != len(attempted) {
+				t.Errorf("%s: %d of %d attempted occurrences have finished", name, len(finished), len(attempted))
+			}
+		}, cron)
+	}
+}
+
+func TestCronOccurrenceSurvivesCrashDuringItsFirstAttempt(t *testing.T) {
+	var first atomic.Pointer[string]
+	var finished atomic.Bool
+	cron := place.Cron("report", "@every 10s", func(ctx context.Context, _ time.Time) error {
+		id := place.JobID(ctx)
+		if first.CompareAndSwap(nil, &id) {
+			<-ctx.Done()
+			return ctx.Err()
+		}
+		if id == *first.Load() {
+			finished.Store(true)
+		}
+		return nil
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(25 * time.Second)
+		c.Kill(0)
+		c.Pass(time.Minute)
+		must(t, c.Restart(0))
+		c.Pass(time.Minute)
+		if !finished.Load() {
+			t.Error("the first occurrence has vanished")
+		}
+	}, cron)
+}
+
+func TestPausedCronKeepsOneOccurrence(t *testing.T) {
+	var runs atomic.Int64
+	cron := place.Cron("report", "* * * * *", func(context.Context, time.Time) error {
+		runs.Add(1)
+		return nil
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), "report"))
+		c.Pass(5*time.Minute + 10*time.Second)
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), "report"))
+		c.Pass(20 * time.Second)
+		if got := runs.Load(); got != 1 {
+			t.Errorf("%d jobs ran, want 1", got)
+		}
+	}, cron)
 }

@@ -56,11 +56,15 @@ func (c *Outbox) useName(row store.Key, p *Parcel, sign int) *nameState {
 
 // isVoid is the reverse of IsCurrent, as far as that is known. With mu held.
 func (c *Outbox) isVoid(p *Parcel) bool {
-	if p.Named == "" {
+	if p.Named == "" || c.isIrrevocable(p) {
 		return false
 	}
 	n := c.names[c.NameRow(p.Item)]
 	return n.known && !n.holder.Names(p.Item)
+}
+
+func (c *Outbox) isIrrevocable(p *Parcel) bool {
+	return c.cfg.Irrevocable != nil && c.cfg.Irrevocable(&p.Item)
 }
 
 // dropVoid removes the waiting jobs and posts that have lost a name, and reports the running jobs. With mu held.
@@ -86,7 +90,7 @@ func (c *Outbox) IsCurrent(p *Parcel) (bool, error) {
 		return true, nil
 	}
 	holder, err := c.holderOf(c.NameRow(p.Item))
-	return err == nil && holder.Names(p.Item), err
+	return err == nil && (holder.Names(p.Item) || c.isIrrevocable(p)), err
 }
 
 // holderOf returns the content of the row of a name, or zero if no parcel has that name.

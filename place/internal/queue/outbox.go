@@ -57,6 +57,8 @@ type Config struct {
 	Name      string // of the kind or the process
 	Keyed     bool   // it is a kind
 	Unlimited bool   // there is no limit for each sender
+	// Irrevocable reports whether an item stays current although it has lost its name. It may be nil.
+	Irrevocable func(*store.Item) bool
 }
 
 // Outbox is the state of the items of one shard, for one tenure.
