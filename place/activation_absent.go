@@ -2,7 +2,10 @@
 
 package place
 
-import "github.com/banyan-go/banyan"
+import (
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
 
 func init() { banyan.RegisterError("place.no_entity", ErrNoEntity) }
 
@@ -22,6 +25,15 @@ func (a *activation) Absent() error {
 	return ErrNoEntity
 }
 
+// isOwnWork reports whether a post, or the result of a job, comes back to the entity that adds it. It then counts as a
+// message with IfExists, and so the turn must store the entity.
+func (a *activation) isOwnWork(item store.Item) bool {
+	if a.kind == nil || a.d.name == deskKind {
+		return false
+	}
+	return item.To == "" || item.To == a.d.name && item.Key == a.key
+}
+
 // createsNothing is called for the repeat of a call or a post. Its first attempt may have deleted the entity, or have
 // found none, and so the constructor that the repeat has run must not bring it back.
 func (a *activation) createsNothing() { _ = a.Absent() }
@@ -29,7 +41,9 @@ func (a *activation) createsNothing() { _ = a.Absent() }
 // noteExistence is called at the end of each turn.
 func (a *activation) noteExistence() {
 	switch {
-	case a.exists || a.kind == nil || a.standIn != nil || a.turn == 1:
+	case a.exists || a.kind == nil || a.standIn != nil:
+	case a.turn == 1: // a machine that is not stored may add work in Enter
+		a.exists = a.record.OwnWork
 	case !a.work().absent || !a.readOnly && a.d.saving != unsaved: // a later message of the turn may have written
 		a.exists = a.record.Exists || !a.readOnly && !a.d.saving.gated()
 	case a.record.Exists || a.dirty:

@@ -84,7 +84,7 @@ func (a *activation) restore(state any) error {
 	a.saved = saved
 	a.hostMachine()
 	if a.purpose == forPrune {
-		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders)+len(a.d.logs) == 0 {
+		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && !a.awaitsWork(stored) {
 			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
 			return nil
 		}
@@ -95,6 +95,11 @@ func (a *activation) restore(state any) error {
 		a.reminderSet().restore(stored.Reminders)
 	}
 	return nil
+}
+
+// awaitsWork reports whether Prune must keep a record, whatever its state.
+func (a *activation) awaitsWork(r store.Record) bool {
+	return r.OwnWork || len(r.Reminders)+len(a.d.logs) > 0
 }
 
 func unsavable(err error) error {
@@ -364,7 +369,8 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	changed = a.dirty && a.turn > 1 && !a.work().staysDirty || a.machine.hasUnstoredEntry(&r)
 	appended := len(a.work().changes.Log) > 0
 	reminded := !sameReminders(a.reminders.all(), r.Reminders)
-	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
+	addsOwnWork := a.work().ownWork && !r.OwnWork
+	if force := changed || reminded || addsOwnWork || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
 			index, err = a.d.indexEntries(a.state)
@@ -399,14 +405,15 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
 	changed = changed || appended
-	if changed && !a.outlived || reminded && r.Changed == 0 {
+	if changed && !a.outlived || (reminded || addsOwnWork) && r.Changed == 0 {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {
 		r.Reminders = a.reminders.all()
 		a.reminderSet().arm()
 	}
-	changed = changed || reminded
+	r.OwnWork = r.OwnWork || addsOwnWork
+	changed = changed || reminded || addsOwnWork
 	if changed {
 		r.Exists, r.Unentered = true, a.machine.isUnentered()
 		a.record, a.dirty = new(r), false

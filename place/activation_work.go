@@ -19,6 +19,7 @@ type turnWork struct {
 	castsSize int  // of the casts that are held
 	due       int  // posts and jobs among the changes that are not delayed
 	numbered  int  // log entries among the changes that have their numbers
+	ownWork   bool // an item among the changes has IfExists
 	reserves  bool // it may have set commitState.reserved
 
 	writingCall string // its type, if it is a user's call and not read-only
@@ -72,6 +73,7 @@ func (w *turnWork) takeChanges() store.Changes {
 	changes := w.changes
 	w.changes = store.Changes{}
 	w.itemsSize, w.due, w.numbered = 0, 0, 0
+	w.ownWork = false
 	return changes
 }
 

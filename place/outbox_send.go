@@ -98,6 +98,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			Reminder:  p.Reminder,
 			Deaths:    p.Deaths,
 			Own:       p.From == receiverName(p.To, p.Key),
+			IfExists:  p.IfExists,
 			Origin:    p.Origin,
 			Instance:  p.Instance,
 			Hold:      hold,

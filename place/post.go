@@ -353,6 +353,9 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 	if item.Due == 0 {
 		w.due++
 	}
+	if a.isOwnWork(item) {
+		item.IfExists, w.ownWork = true, true
+	}
 	if item.Named != "" {
 		w.rename(item.Named, item)
 	}

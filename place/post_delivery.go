@@ -33,8 +33,9 @@ type postCall struct {
 	Failures   int    `etf:",omitempty"`
 	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
 	// Deaths is the sender's count of crashes: see courier.countCrash.
-	Deaths int  `etf:",omitempty"`
-	Own    bool `etf:",omitempty"` // the receiver is its sender
+	Deaths   int  `etf:",omitempty"`
+	Own      bool `etf:",omitempty"` // the receiver is its sender
+	IfExists bool `etf:",omitempty"` // see store.Item
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
@@ -93,6 +94,9 @@ func (m delivery[S]) deliver(a *activation, state S, self *banyan.Self) (isNew b
 	m.Post.Name = message.Name
 	m.Post.Fields, m.Post.Data = message.Fields, message.Data
 	handle := func() error {
+		if m.Post.IfExists && a.Absent() != nil {
+			return nil
+		}
 		if m.Post.Reminder {
 			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})
 			if err != nil {

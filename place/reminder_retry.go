@@ -318,6 +318,8 @@ func (s *reminderSet) bury(r store.Reminder, next time.Time, history reminderRet
 	o := a.tenure.p.office
 	item := reminderItem(a.d.name, a.key, a.tenure.store.Address(), r, next)
 	item.Attempts, item.Error, item.Failed = history.Failures, history.givenUp.Text, a.clock().Now().UnixMicro()
+	item.IfExists = true
+	a.work().ownWork = true
 	letter := item.Dead()
 	letter.Direct = true
 	a.work().addItems(letter.Size(), letter)

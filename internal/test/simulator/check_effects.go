@@ -213,7 +213,7 @@ func (a *analysis) checkScheduled(e *effect) {
 	if nameless != never && len(a.restores) == 0 { // a restore may bring the name back
 		revoked = false
 	}
-	if revoked || a.mayBeAbsent(e) || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
+	if revoked || a.mayBeAbsent(e) || a.outlivesSender(e) || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
 		return
 	}
 	last := e.token
@@ -224,6 +224,29 @@ func (a *analysis) checkScheduled(e *effect) {
 	if !a.happened(last) {
 		a.report(neverHappened, slices.Concat(a.factsOf(e.token), a.deletedBuiltins), "%v; its executions: %v", e, a.byToken[last])
 	}
+}
+
+// outlivesSender reports whether work comes back to an entity that may have been deleted since it has added it. That is
+// so for a post to itself, and for the reply or the failure of a job.
+func (a *analysis) outlivesSender(e *effect) bool {
+	sender := e.by
+	switch {
+	case !e.bound:
+		return false
+	case e.op.Do == Answer:
+		sender = a.execution(e.by.from)
+	case e.op.Do == Enqueue:
+		mayHaveFailed := len(a.byToken[e.token]) > 0 || a.deadlineOf(e.op) != 0
+		if e.op.To != charge || !mayHaveFailed {
+			return false
+		}
+	case e.op.Do != Post || e.to != sender.process:
+		return false
+	}
+	if sender == nil || !traitsOf(sender.process).keyed {
+		return false
+	}
+	return a.deletedDuring(sender.process, sender.period.from, never) || a.undone(sender.process, sender.period.from, never)
 }
 
 // namelessSince returns when an operator first saw a post or job as a dead letter, or never. It has then lost its name,
@@ -288,7 +311,7 @@ func (a *analysis) checkJobAnswer(e *effect) {
 	}
 	// A job that was called off is not run again if its node dies before it has stored the result.
 	calledOff := e.by.op.has(Named) && !a.unharmed(e.by.period.from, e.by.period.to+recovery)
-	excused := calledOff || a.mayBeAbsent(e) || a.discarded(job) || a.discarded(e.token) || a.happened(job.failure())
+	excused := calledOff || a.mayBeAbsent(e) || a.outlivesSender(e) || a.discarded(job) || a.discarded(e.token) || a.happened(job.failure())
 	if !excused && !a.happened(e.token) {
 		a.report(neverHappened, a.factsOf(e.token), "%v", e)
 	}

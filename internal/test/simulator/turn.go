@@ -162,9 +162,18 @@ func (t *turn) describe() {
 	if t.message.IfExists && found.head == 0 {
 		w.fail(stateDiffers, []string{string(IfExists)}, "%v runs although its entity does not exist", e)
 	}
+	if found.head == 0 && traits.keyed && w.isOwnWork(e) {
+		w.fail(stateDiffers, nil, "%v has brought back the entity that has added it", e)
+	}
 	if _, key := splitAddress(e.process); traits.keyed && key != place.Key(t.self) {
 		w.fail(stateDiffers, nil, "%v runs for the key %q", e, place.Key(t.self))
 	}
+}
+
+// isOwnWork reports whether a turn handles a post that an earlier change of its process has sent. mu must be held.
+func (w *world) isOwnWork(e *execution) bool {
+	sender := w.execution(e.from)
+	return e.op.Do == Post && sender != nil && sender.role == turnRole && sender.process == e.process && sender.changes
 }
 
 func (t *turn) run() (Reply, error) {

@@ -31,6 +31,8 @@ type Record struct {
 	Restored  int64        // when an operator last restored the key; likewise
 	// Unentered says that the state is a machine that has yet to enter its first state. It is false in a Simple store.
 	Unentered bool
+	// OwnWork says that the entity has added an Item with IfExists, which may still be pending.
+	OwnWork bool
 }
 
 // Retry is the history of a reminder that has failed. Earlier releases drop it, and count the failures again.
@@ -90,6 +92,7 @@ type recordRow struct {
 	Retries   []Retry  `etf:",omitempty"`
 	Restored  int64    `etf:",omitempty"`
 	Unentered bool     `etf:",omitempty"`
+	OwnWork   bool     `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
@@ -107,7 +110,7 @@ func decodeRecord(value []byte) (r Record, wake int64, err error) {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
 	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index, row.Retries, row.Restored,
-		row.Unentered}, row.Wake, nil
+		row.Unentered, row.OwnWork}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -121,7 +124,7 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	if r.Exists {
 		var err error
 		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index), r.Retries,
-			r.Restored, r.Unentered}
+			r.Restored, r.Unentered, r.OwnWork}
 		state.Value, err = etf.Marshal(row)
 		if err != nil {
 			return nil, err

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+type courierLog struct{ Got []string }
+
+// courierNote has no method IfExists.
+type courierNote struct{ Text string }
+
+func init() {
+	banyan.RegisterCall[handle[courierLog]]("%handle")
+	place.RegisterReminder[courierNote]("%courier_note")
+}
+
+func (m courierNote) Cast(l *courierLog, _ *banyan.Self) error {
+	l.Got = append(l.Got, m.Text)
+	return nil
+}
+
+// ownWork is a kind whose work comes back to it after a minute.
+type ownWork struct {
+	kind *place.Kind[*courierLog]
+	job  *place.Job[string]
+}
+
+func newOwnWork(mode place.Option) ownWork {
+	job := place.Jobs("errand", func(ctx context.Context, text string) error {
+		if text == "failure" {
+			return place.Permanent(errDeclined)
+		}
+		return place.Reply(ctx, courierNote{text})
+	}, place.OnFailure(func(text string, _ error) courierNote { return courierNote{text} }))
+	return ownWork{place.Entities("courier", zeroState[courierLog], mode, place.Shards(1)), job}
+}
+
+// begin adds the work for three keys, without changing their states. Only "stays" is not deleted.
+func (w ownWork) begin(t *testing.T, c *servicetest.Cluster) {
+	t.Helper()
+	later := place.After(time.Minute)
+	for _, key := range []string{"stays", "deleted", "deletes itself"} {
+		must(t, turnOf(c.On(0), w.kind.Of(key), func(_ *courierLog, self *banyan.Self) error {
+			err := errors.Join(w.job.Add(self, "reply", later), w.job.Add(self, "failure", later),
+				place.Post(self, w.kind.Of(key), courierNote{"post"}, later))
+			if key == "deletes itself" {
+				err = errors.Join(err, place.Delete(self))
+			}
+			return err
+		}))
+	}
+	must(t, w.kind.Delete(c.On(0), "deleted"))
+}
+
+func (w ownWork) finish(t *testing.T, c *servicetest.Cluster) {
+	t.Helper()
+	if n, err := w.kind.Prune(c.On(0)); n != 0 || err != nil {
+		t.Errorf("Prune deleted %d entities: %v", n, err)
+	}
+	c.Pass(2 * time.Minute)
+	expectNotes(t, c, w.kind, "stays", "failure", "post", "reply")
+	expectNotes(t, c, w.kind, "deleted")
+	expectNotes(t, c, w.kind, "deletes itself")
+	if letters := allDeadLetters(t, c); len(letters) > 0 {
+		t.Errorf("got the dead letters %+v", letters)
+	}
+}
+
+// expectNotes checks the sorted notes of a key. Without any, the key must not be stored.
+func expectNotes(t *testing.T, c *servicetest.Cluster, kind *place.Kind[*courierLog], key string, want ...string) {
+	t.Helper()
+	l, found, err := kind.Peek(c.On(0), key)
+	must(t, err)
+	if found != (len(want) > 0) || found && !slices.Equal(slices.Sorted(slices.Values(l.Got)), want) {
+		t.Errorf("%s: got %+v, want %q", key, l, want)
+	}
+}
+
+func TestOwnWorkDoesNotRecreateEntity(t *testing.T) {
+	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
+		w := newOwnWork(mode)
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			w.begin(t, c)
+			w.finish(t, c)
+		}, w.kind, w.job, servicetest.FewShards())
+	}
+}
+
+var writeOwnWorkSample = flag.String("write-own-work-sample", "", "file to which TestBackupHasOwnWork writes its backup")
+
+// TestBackupHasOwnWork restores a sample of the stored format.
+func TestBackupHasOwnWork(t *testing.T) {
+	w := newOwnWork(place.Transactional())
+	if *writeOwnWorkSample != "" {
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			var backup bytes.Buffer
+			w.begin(t, c)
+			must(t, c.Service(0).DB.Backup(c.On(0), &backup))
+			must(t, os.WriteFile(*writeOwnWorkSample, backup.Bytes(), 0o644))
+		}, w.kind, w.job, servicetest.FewShards())
+	}
+	sample, err := os.ReadFile("../testdata/format-5-own-work.backup")
+	must(t, err)
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
+		w.finish(t, c)
+	}, restoring(sample), w.kind, w.job, servicetest.FewShards())
+}
