@@ -75,13 +75,7 @@ func (a *activation) hostMachine() {
 	if engine.Attach(m, a.state) && !entered {
 		m.entry = entryPending
 	}
-	// Only an entity is woken by messages. One that its constructor creates must be stored as unentered.
-	m.entersAtStart = !m.stored || a.kind == nil || !m.storesUnentered() && len(a.reminders.all()) > 0
-}
-
-// storesUnentered reports whether the store keeps store.Record.Unentered.
-func (m *hostedMachine) storesUnentered() bool {
-	return len(m.a.d.stores) == 0
+	m.entersAtStart = !m.stored || a.kind == nil // only an entity is woken by messages
 }
 
 // startsInConstructor reports whether the machine starts in the constructor's turn. A turn of its own would count as a

@@ -27,6 +27,7 @@ type turnState struct {
 
 	reminders *reminderSet   // nil until it has one
 	machine   *hostedMachine // nil unless the saved state is a state machine
+	opening   *opening       // nil unless the constructor's work waits for the first write
 	backlog   *backlog       // nil unless calls have been waiting
 	saveTimer *time.Timer    // onTime: a save is scheduled
 	message   string         // the type of the open turn's
@@ -93,6 +94,10 @@ func (a *activation) restore(state any) error {
 	a.readOnly = true // the constructor's turn ends without a second snapshot
 	if len(stored.Reminders) > 0 || a.reminders != nil {
 		a.reminderSet().restore(stored.Reminders)
+	}
+	a.holdOpening()
+	if a.reminders != nil {
+		a.reminders.arm()
 	}
 	return nil
 }
@@ -368,7 +373,10 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	r := *a.record
 	changed = a.dirty && a.turn > 1 && !a.work().staysDirty || a.machine.hasUnstoredEntry(&r)
 	appended := len(a.work().changes.Log) > 0
-	reminded := !sameReminders(a.reminders.all(), r.Reminders)
+	reminded := !sameReminders(a.reminders.all(), a.remindersBeforeTurn())
+	if a.joinOpening(changed || reminded) {
+		changed, reminded = true, true
+	}
 	addsOwnWork := a.work().ownWork && !r.OwnWork
 	if force := changed || reminded || addsOwnWork || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
@@ -409,7 +417,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {
-		r.Reminders = a.reminders.all()
+		r.Reminders, a.opening = a.reminders.all(), nil
 		a.reminderSet().arm()
 	}
 	r.OwnWork = r.OwnWork || addsOwnWork
@@ -423,7 +431,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 
 // rollBack undoes a turn whose handler returned cause. If the state cannot be set back, the process restarts.
 func (a *activation) rollBack(cause error) error {
-	a.setReminders(a.record.Reminders)
+	a.setReminders(a.remindersBeforeTurn())
 	undone := a.undoState()
 	a.rejectTurn(cause)
 	if a.closeTurn(nil, false) {

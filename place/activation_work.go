@@ -19,7 +19,7 @@ type turnWork struct {
 	castsSize int  // of the casts that are held
 	due       int  // posts and jobs among the changes that are not delayed
 	numbered  int  // log entries among the changes that have their numbers
-	ownWork   bool // an item among the changes has IfExists
+	ownWork   bool // an item among the changes needs the process to be stored
 	reserves  bool // it may have set commitState.reserved
 
 	writingCall string // its type, if it is a user's call and not read-only

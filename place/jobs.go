@@ -121,7 +121,7 @@ func (t *jobType) job() *jobType { return t }
 
 // Add adds a job as part of the current turn of a [Transactional] or [Saved] process. The job commits with the turn
 // and runs afterwards; if the turn does not commit, the job is not added. Call Add from a handler, and
-// [Job.Enqueue] anywhere else. A constructor can also call Add, but it then adds a new job at each start.
+// [Job.Enqueue] anywhere else. The job of a constructor is added once, when the process is first stored.
 //
 // The encoded argument can be up to 1 MiB. The options are [After], [Named] and [Urgent]. Add returns
 // [ErrOutboxFull] if too many posts and jobs are pending. If Add fails, the turn fails too, even if the handler

@@ -52,7 +52,8 @@ const (
 // [RegisterReminder].
 //
 // A reminder replaces an earlier one with the same name, and a nil message cancels it. A constructor runs each
-// time the entity starts, so a call of Remind in a constructor does not postpone a stored reminder.
+// time the entity starts, so a call of Remind in a constructor does not postpone a stored reminder. If the
+// entity is not stored yet, the constructor's reminders wait for the first turn that writes.
 //
 // The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so it
 // takes effect once. An entity's reminders fire in order of time, and a time in the past is due immediately. If

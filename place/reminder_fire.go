@@ -59,7 +59,6 @@ func (s *reminderSet) restore(stored []store.Reminder) {
 	s.reportChangedSchedules()
 	s.list = mergeReminders(stored, s.list, s.canceled, s.a.clock().Now())
 	s.canceled = nil
-	s.arm()
 }
 
 // ofProcess marks casts that mean nothing to the next activation.
@@ -123,7 +122,7 @@ func (s *reminderSet) arm() {
 		s.timer.Stop()
 		s.timer = nil
 	}
-	if _, wait, ok := a.nextReminder(s.firingFor(0)); ok {
+	if _, wait, ok := a.nextReminder(s.firingFor(0)); ok && a.opening == nil {
 		s.ticks++
 		s.timer = a.d.tickAfter(a.self, max(wait, s.pause()), s.ticks)
 	}

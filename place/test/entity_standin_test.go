@@ -186,6 +186,14 @@ func TestConstructorThatNeedsItsProcessGetsOne(t *testing.T) {
 				}
 			}
 			c.Pass(time.Second)
+			if how == "post" { // it waits for the first write
+				must(t, hasCents(c, funds.Of("bank"), 0))
+				for i := range keys {
+					_, err := banyan.Call(c.On(0), kind.Of(fmt.Sprint("special", i)), deposit{Cents: 1})
+					must(t, err)
+				}
+				c.Pass(time.Second)
+			}
 			must(t, hasCents(c, funds.Of("bank"), keys))
 		})
 	}

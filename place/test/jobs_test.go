@@ -283,7 +283,10 @@ func TestChangedCronReachesSleepingEntities(t *testing.T) {
 		before := kind(change[0])
 		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 			for i := range 600 {
-				inTurn(t, c, before.Of(fmt.Sprint(i)), func(*banyan.Self) error { return nil })
+				must(t, turnOf(c.On(0), before.Of(fmt.Sprint(i)), func(f *fund, _ *banyan.Self) error {
+					f.Cents++
+					return nil
+				}))
 			}
 			must(t, c.Update(0, kind(change[1])))
 			c.Pass(5 * time.Minute)

@@ -119,3 +119,65 @@ func TestBackupHasOwnWork(t *testing.T) {
 		w.finish(t, c)
 	}, restoring(sample), w.kind, w.job, servicetest.FewShards())
 }
+
+func TestConstructorsWorkWaitsForFirstWrite(t *testing.T) {
+	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
+		var ran events
+		welcome := ran.job("welcome")
+		kind := place.Entities("courier", func(_ context.Context, self *banyan.Self) (*courierLog, error) {
+			return &courierLog{}, errors.Join(
+				welcome.Add(self, "job", place.Named("welcome"), place.After(time.Minute)),
+				place.Post(self, funds.Of("bank"), creditCent{}),
+				place.RemindEvery(self, "tick", time.Hour, courierNote{"tick"}))
+		}, mode, place.Shards(1))
+		servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+			ann := kind.Of("ann")
+			read := func() { must(t, turnOf(c.On(0), ann, func(*courierLog, *banyan.Self) error { return nil })) }
+			read()
+			err := turnOf(c.On(0), ann, func(l *courierLog, self *banyan.Self) error {
+				l.Got = []string{"refused"}
+				return errors.Join(place.Cancel(self, "tick"), place.RemindEvery(self, "invalid", 0, courierNote{}))
+			})
+			if err == nil {
+				t.Fatal("the turn has committed")
+			}
+			c.Pass(90 * time.Minute)
+			expectNotes(t, c, kind, "ann")
+			expectCents(t, c.On(0), "bank", 0)
+
+			must(t, turnOf(c.On(0), ann, courierNote{"write"}.Cast))
+			c.Pass(30 * time.Second)
+			ran.expect(t)
+			for node := range 2 {
+				c.Move(kind, "ann", node)
+				read()
+				c.Pass(35 * time.Minute)
+			}
+			expectNotes(t, c, kind, "ann", "tick", "write")
+			expectCents(t, c.On(0), "bank", 1)
+			ran.expect(t, "job")
+
+			must(t, kind.Delete(c.On(0), "ann"))
+			read()
+			c.Pass(time.Minute)
+			expectNotes(t, c, kind, "ann")
+			expectCents(t, c.On(0), "bank", 1)
+		}, kind, funds, welcome, servicetest.FewShards())
+	}
+}
+
+func TestConstructorOfSingletonAddsItsJobOnce(t *testing.T) {
+	var ran events
+	job := ran.job("setup")
+	single := place.Singleton("courier", func(_ context.Context, self *banyan.Self) (*courierLog, error) {
+		return &courierLog{}, job.Add(self, "job")
+	}, place.Transactional())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(10 * time.Second)
+		c.Kill(0)
+		must(t, c.Restart(0))
+		must(t, turnOf(c.On(0), single, func(*courierLog, *banyan.Self) error { return nil }))
+		c.Pass(time.Minute)
+		ran.expect(t, "job")
+	}, single, job, servicetest.FewShards())
+}

@@ -51,7 +51,10 @@ func TestRemindersFromConstructor(t *testing.T) {
 				place.RemindEvery(self, "every", 20*time.Second, every))
 		}, mode, place.Shards(1), place.Idle(time.Second))
 		withShop(t, 3, func(s *shop) {
-			s.must(purses.Of("ann"), peek)
+			s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error {
+				p.Owner = &purseOwner{Name: "ann"}
+				return nil
+			}))
 			pass(70 * time.Second) // the wake-ups at 20 and 40 s must not postpone the first reminder
 			if got := s.must(purses.Of("ann"), peek); got.Cents != 3 || len(got.Log) != 1 {
 				t.Errorf("after 70 s: %+v, want 3 cents and one line", got)

@@ -326,12 +326,12 @@ func TestReportedReminderDoesNotDrift(t *testing.T) {
 	}
 	repRun(t, repHooks{cluster: true, construct: repEvery("r", period), ring: ring}, func(w *repWorld) {
 		began = time.Now()
-		w.do("a", nil)
+		w.do("a", repAdd)
 		pass(2*period + 2*time.Second)
 		w.move("a")
 		w.do("a", nil)
 		pass(time.Until(began.Add(5*period + time.Second)))
-		w.want("a", 0, "r", "r", "r", "r", "r")
+		w.want("a", 1, "r", "r", "r", "r", "r")
 	}, place.Idle(time.Second))
 }
 

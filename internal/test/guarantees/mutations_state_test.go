@@ -6,8 +6,8 @@ package guarantees
 var stateMutations = []mutation{
 	{2, "rollback-keeps-replaced-reminder", "place/test.TestErrorRollsBackReminders",
 		change("place/activation_turn.go",
-			"a.setReminders(a.record.Reminders)",
-			"if !BUG || len(a.reminders.all()) != len(a.record.Reminders) { a.setReminders(a.record.Reminders) }")},
+			"a.setReminders(a.remindersBeforeTurn())",
+			"if !BUG || len(a.reminders.all()) != len(a.record.Reminders) { a.setReminders(a.remindersBeforeTurn()) }")},
 	{3, "goroutine-replies-before-turn-commits", "place/test.TestReplyFromGoroutineWaitsForOpenTurn",
 		change("place/activation_commit.go",
 			"handled == a.turn || !a.called)",
