@@ -3,11 +3,9 @@
 package place
 
 import (
-	"reflect"
 	"slices"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -36,8 +34,9 @@ type hostedMachine struct {
 
 	// Of the current message.
 	step      stepPhase
-	ofUser    bool // it is no message of this package, so the runtime brackets its handler
-	postponed bool // its handler has postponed it
+	ofUser    bool           // it is no message of this package, so the runtime brackets its handler
+	postponed bool           // its handler has postponed it
+	inserted  *insertedEvent // between ToKeep and Keep
 }
 
 // firstEntry says whether a machine has entered its first state.
@@ -258,7 +257,7 @@ func (a *activation) undoState() bool {
 func (a *activation) Keep() {
 	if m := a.machine; m != nil {
 		if m.step == inMachine { // an inserted event
-			m.warnOfPostponedInsert()
+			m.storeInserted()
 			return
 		}
 		m.postponed = true
@@ -274,15 +273,6 @@ func (a *activation) Keep() {
 	c.failed(Temporary(errPostponed)) // its next run starts from the first call
 	if c.call != nil {
 		a.calls.withdraw(c.call)
-	}
-}
-
-// warnOfPostponedInsert is called when an inserted event is postponed. Its step commits, and nothing stores the event.
-func (m *hostedMachine) warnOfPostponedInsert() {
-	a := m.a
-	if m.stored && a.firstWarning("postponed insert", reflect.TypeOf(a.state)) {
-		logqueue.Of(a.tenure.p.node).Warn("postponed inserted event is lost if the node crashes", "name", a.name,
-			"remedy", "replace statem.Insert with a statem.Timeout of zero, which is stored")
 	}
 }
 

@@ -55,10 +55,11 @@ type declaration struct {
 
 // constructor is what depends on the type of the state.
 type constructor struct {
-	state     reflect.Type
-	spawn     func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
-	tickAfter func(*banyan.Self, time.Duration, uint64) *banyan.Timer
-	castType  func(stored string) *reminderType
+	state       reflect.Type
+	spawn       func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
+	tickMessage func(number uint64) banyan.Message
+	tickAfter   func(*banyan.Self, time.Duration, uint64) *banyan.Timer
+	castType    func(stored string) *reminderType
 	// spawnBlank is spawn without the user's constructor, which construct runs in an existing process.
 	spawnBlank func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
 	construct  func(*banyan.Self) (any, error)
@@ -66,12 +67,13 @@ type constructor struct {
 
 func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) constructor {
 	return constructor{
-		state:      reflect.TypeFor[S](),
-		spawn:      spawnerOf(start),
-		tickAfter:  tickAfter[S],
-		castType:   castType[S],
-		spawnBlank: spawnerOf(func(context.Context, *banyan.Self) (blank S, _ error) { return blank, nil }),
-		construct:  func(self *banyan.Self) (any, error) { return start(self, self) },
+		state:       reflect.TypeFor[S](),
+		spawn:       spawnerOf(start),
+		tickAfter:   tickAfter[S],
+		tickMessage: tickMessage[S],
+		castType:    castType[S],
+		spawnBlank:  spawnerOf(func(context.Context, *banyan.Self) (blank S, _ error) { return blank, nil }),
+		construct:   func(self *banyan.Self) (any, error) { return start(self, self) },
 	}
 }
 

@@ -174,7 +174,10 @@ func (m *hostedMachine) Abandoned(event banyan.Message) bool {
 
 // ToKeep implements turn.MachineHost.
 func (m *hostedMachine) ToKeep(current banyan.Message) (event banyan.Message, stored bool) {
-	if m.ofUser || m.step == inMachine {
+	if m.step == inMachine {
+		return m.keepInserted(current)
+	}
+	if m.ofUser {
 		return current, false
 	}
 	if m.posts != nil && m.posts.copyCurrent != nil {

@@ -271,20 +271,26 @@ func TestPostponedTimeoutSurvivesChangeOfStateAfterCrash(t *testing.T) {
 	}, seatMachines)
 }
 
-func TestPostponingInsertedEventIsReported(t *testing.T) {
-	const warning = "postponed inserted event is lost if the node crashes"
-	var log warnings.Log
-	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
-		must(t, errors.Join(stepSeat(c, "insert"), stepSeat(c, "hold")))
-		c.Pass(time.Second)
-		before := strings.Count(log.String(), warning)
-		must(t, errors.Join(stepSeat(c, "insert"), stepSeat(c, "insert")))
-		c.Pass(2 * time.Minute)
-		if before != 0 || strings.Count(log.String(), warning) != 1 {
-			t.Errorf("want one warning, at the first postponement:\n%s", &log)
-		}
-		expectSeat(t, c, "free[free inserted held free inserted inserted]")
-	}, seatMachines, service.With(log.Option()))
+func TestPostponedInsertedEventIsStored(t *testing.T) {
+	for name, fault := range map[string]func(*servicetest.Cluster){
+		"no fault": func(*servicetest.Cluster) {},
+		"crash": func(c *servicetest.Cluster) {
+			c.Kill(0)
+			must(t, c.Restart(0))
+		},
+		"restart of the entity": func(c *servicetest.Cluster) { must(t, stepSeat(c, "nothing and stop")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+				must(t, errors.Join(stepSeat(c, "insert"), stepSeat(c, "hold")))
+				must(t, errors.Join(stepSeat(c, "insert"), stepSeat(c, "insert")))
+				c.Pass(time.Second)
+				fault(c)
+				c.Pass(2 * time.Minute)
+				expectSeat(t, c, "free[free inserted held free inserted inserted]")
+			}, seatMachines)
+		})
+	}
 }
 
 func TestRepeatEntersFirstStateOfConvertedEntity(t *testing.T) {
