@@ -27,6 +27,7 @@ type turnState struct {
 
 	reminders *reminderSet   // nil until it has one
 	machine   *hostedMachine // nil unless the saved state is a state machine
+	opening   *opening       // nil unless the constructor's work waits for the first write
 	backlog   *backlog       // nil unless calls have been waiting
 	saveTimer *time.Timer    // onTime: a save is scheduled
 	message   string         // the type of the open turn's
@@ -84,7 +85,7 @@ func (a *activation) restore(state any) error {
 	a.saved = saved
 	a.hostMachine()
 	if a.purpose == forPrune {
-		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders)+len(a.d.logs) == 0 {
+		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && !a.awaitsWork(stored) {
 			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
 			return nil
 		}
@@ -94,7 +95,16 @@ func (a *activation) restore(state any) error {
 	if len(stored.Reminders) > 0 || a.reminders != nil {
 		a.reminderSet().restore(stored.Reminders)
 	}
+	a.holdOpening()
+	if a.reminders != nil {
+		a.reminders.arm()
+	}
 	return nil
+}
+
+// awaitsWork reports whether Prune must keep a record, whatever its state.
+func (a *activation) awaitsWork(r store.Record) bool {
+	return r.OwnWork || len(r.Reminders)+len(a.d.logs) > 0
 }
 
 func unsavable(err error) error {
@@ -228,8 +238,6 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 				// Only the callers of other messages get this reason, and their values are not taken.
 				err = errors.New(err.Error())
 			}
-		} else if o.Err == nil {
-			a.work().warnOfFailedReminder()
 		}
 	}
 	a.machine.endTurn()
@@ -363,8 +371,12 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	r := *a.record
 	changed = a.dirty && a.turn > 1 && !a.work().staysDirty || a.machine.hasUnstoredEntry(&r)
 	appended := len(a.work().changes.Log) > 0
-	reminded := !sameReminders(a.reminders.all(), r.Reminders)
-	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
+	reminded := !sameReminders(a.reminders.all(), a.remindersBeforeTurn())
+	if a.joinOpening(changed || reminded) {
+		changed, reminded = true, true
+	}
+	addsOwnWork := a.work().ownWork && !r.OwnWork
+	if force := changed || reminded || addsOwnWork || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
 			index, err = a.d.indexEntries(a.state)
@@ -399,14 +411,15 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
 	changed = changed || appended
-	if changed && !a.outlived || reminded && r.Changed == 0 {
+	if changed && !a.outlived || (reminded || addsOwnWork) && r.Changed == 0 {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {
-		r.Reminders = a.reminders.all()
+		r.Reminders, a.opening = a.reminders.all(), nil
 		a.reminderSet().arm()
 	}
-	changed = changed || reminded
+	r.OwnWork = r.OwnWork || addsOwnWork
+	changed = changed || reminded || addsOwnWork
 	if changed {
 		r.Exists, r.Unentered = true, a.machine.isUnentered()
 		a.record, a.dirty = new(r), false
@@ -416,7 +429,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 
 // rollBack undoes a turn whose handler returned cause. If the state cannot be set back, the process restarts.
 func (a *activation) rollBack(cause error) error {
-	a.setReminders(a.record.Reminders)
+	a.setReminders(a.remindersBeforeTurn())
 	undone := a.undoState()
 	a.rejectTurn(cause)
 	if a.closeTurn(nil, false) {
@@ -448,6 +461,7 @@ func (a *activation) abandon(reason error) {
 	}
 	a.backoffs.failOpen(reason)
 	a.mu.Unlock()
+	a.work().takeTimers().settle(false)
 	a.frozen = true
 	for _, o := range dropped {
 		o.fail(reason)

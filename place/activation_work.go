@@ -14,16 +14,18 @@ type turnWork struct {
 
 	changes   store.Changes // that have not been staged
 	posts     []rankedPost  // among the changes
-	itemsSize int           // of the posts, jobs, log entries and statements among them
-	castsSize int           // of the casts that are held
-	due       int           // posts and jobs among the changes that are not delayed
-	numbered  int           // log entries among the changes that have their numbers
-	reserves  bool          // it may have set commitState.reserved
+	timers    timerChanges
+	itemsSize int  // of the posts, jobs, log entries and statements among them
+	castsSize int  // of the casts that are held
+	due       int  // posts and jobs among the changes that are not delayed
+	numbered  int  // log entries among the changes that have their numbers
+	ownWork   bool // an item among the changes needs the process to be stored
+	reserves  bool // it may have set commitState.reserved
 
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder
 	turnID      string // "" until TurnID needs one
-	refused     error  // a post or job failed, so the turn must
+	refused     error  // a post, job or reminder failed, so the turn must
 	atomic      bool   // it rolls back on an error, also with Saved
 	absent      bool   // its message was not handled, because the entity does not exist
 	written     bool   // a handler that may write has returned, and a Behaviour may run further ones
@@ -32,10 +34,9 @@ type turnWork struct {
 	// turn with an effect is stored, and a retry would get it again.
 	staysDirty bool
 
-	before         []byte // the fingerprint before a read-only turn on a strict node
-	failedReminder *failedReminder
-	afterCommit    commitWatcher // or nil
-	causes         []*cause      // of its posts and reminders; a Behaviour may handle several
+	before      []byte        // the fingerprint before a read-only turn on a strict node
+	afterCommit commitWatcher // or nil
+	causes      []*cause      // of its posts and reminders; a Behaviour may handle several
 }
 
 var turnWorks = sync.Pool{New: func() any { return new(turnWork) }}
@@ -72,6 +73,7 @@ func (w *turnWork) takeChanges() store.Changes {
 	changes := w.changes
 	w.changes = store.Changes{}
 	w.itemsSize, w.due, w.numbered = 0, 0, 0
+	w.ownWork = false
 	return changes
 }
 

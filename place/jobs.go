@@ -102,8 +102,9 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOpt
 // schedule has the syntax of [RemindCron], and Start reports an invalid one. run receives the time at which the job
 // was added. The options and retries are those of [Jobs].
 //
-// After an outage, one job runs for all missed times. A new job replaces one that has not started or is waiting for
-// a retry. If nodes declare different schedules, that of the most recently started node is used.
+// After an outage, one job runs for all missed times. A new job replaces one that has not had its first attempt.
+// After that, a job is retried until it succeeds or becomes a [DeadLetter]. If nodes declare different schedules, that
+// of the most recently started node is used.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...JobOption) Placed {
 	t := Jobs(name, run, opts...).jobType
 	t.cron = schedule
@@ -120,7 +121,7 @@ func (t *jobType) job() *jobType { return t }
 
 // Add adds a job as part of the current turn of a [Transactional] or [Saved] process. The job commits with the turn
 // and runs afterwards; if the turn does not commit, the job is not added. Call Add from a handler, and
-// [Job.Enqueue] anywhere else. A constructor can also call Add, but it then adds a new job at each start.
+// [Job.Enqueue] anywhere else. The job of a constructor is added once, when the process is first stored.
 //
 // The encoded argument can be up to 1 MiB. The options are [After], [Named] and [Urgent]. Add returns
 // [ErrOutboxFull] if too many posts and jobs are pending. If Add fails, the turn fails too, even if the handler

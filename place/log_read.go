@@ -165,7 +165,7 @@ func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 //
 // Follow does not start the entity. All followers of a key on a node share one copy of each new entry, and a slow
 // follower holds one page in memory. A follower skips entries that were deleted more than five seconds before it
-// reaches them. It also skips expired entries, unless the log has [ReportGaps].
+// reaches them. If entries expire or the entity is deleted, it gets [ErrGap].
 //
 // The iteration continues until the caller stops it or an error is yielded. The errors are those of [Kind.Watch],
 // [ErrInvalidPage] for an invalid cursor, and [ErrGap].
@@ -220,7 +220,7 @@ func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f
 		}
 	}
 	r, f.Query, err = l.query(ctx, key, cursor)
-	f.Query.Gaps = l.gaps
+	f.Query.Gaps = true
 	f.Read = func(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
 		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
 	}
@@ -236,7 +236,7 @@ func follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
 		tail.Memory = local.p.memory.Open("windows")
 	}
 	ended := r.subscriptions().watch(ctx, r, id, tail, func(v *version) (more bool) {
-		more, err = f.CatchUp(ctx, v.state.(*logs.Window))
+		more, err = f.CatchUp(ctx, v.window)
 		return more
 	})
 	if errors.Is(err, logs.ErrForeignCursor) {
@@ -256,7 +256,7 @@ func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) 
 	if window == nil {
 		return nil, false, err
 	}
-	return &version{state: window}, more, nil
+	return &version{window: window}, more, nil
 }
 
 func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*version, bool) {
@@ -264,7 +264,7 @@ func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*versio
 	if window == nil {
 		return nil, ok
 	}
-	return &version{state: window}, true
+	return &version{window: window}, true
 }
 
 func (t *tailSource) close() { t.Memory.Close() }

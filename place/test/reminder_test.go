@@ -51,7 +51,10 @@ func TestRemindersFromConstructor(t *testing.T) {
 				place.RemindEvery(self, "every", 20*time.Second, every))
 		}, mode, place.Shards(1), place.Idle(time.Second))
 		withShop(t, 3, func(s *shop) {
-			s.must(purses.Of("ann"), peek)
+			s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error {
+				p.Owner = &purseOwner{Name: "ann"}
+				return nil
+			}))
 			pass(70 * time.Second) // the wake-ups at 20 and 40 s must not postpone the first reminder
 			if got := s.must(purses.Of("ann"), peek); got.Cents != 3 || len(got.Log) != 1 {
 				t.Errorf("after 70 s: %+v, want 3 cents and one line", got)
@@ -68,7 +71,7 @@ func TestRepeatingReminders(t *testing.T) {
 			p.Log = append(p.Log, time.Now().UTC().Format("15:04:05"))
 			return nil
 		})
-		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
+		_, err := s.try(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			for _, bad := range []string{"", "* * *", "61 * * * *", "0 0 30 2 *", "CRON_TZ=Nowhere/Else * * * * *", "TZ=", "CRON_TZ=UTC"} {
 				if err := place.RemindCron(self, "bad", bad, stamp); err == nil || !strings.Contains(err.Error(), "cron schedule") {
 					t.Errorf("schedule %q: %v", bad, err)
@@ -77,6 +80,12 @@ func TestRepeatingReminders(t *testing.T) {
 			if place.RemindEvery(self, "bad", 0, stamp) == nil {
 				t.Error("an interval of 0 was accepted")
 			}
+			return nil
+		}))
+		if err == nil {
+			t.Error("a turn with invalid reminders has committed")
+		}
+		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			return errors.Join(place.RemindCron(self, "cron", "* * * * *", stamp),
 				place.RemindEvery(self, "every", 25*time.Second, addCents(1)))
 		}))

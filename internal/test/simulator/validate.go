@@ -36,7 +36,7 @@ func (s *Scenario) validate() error {
 	errs = append(errs, oneOf("shape", s.First.Shape, allShapes))
 	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, consumer, mail, charge, payout, order, parcel, runsKind, jobsKind)
 	for _, setting := range s.Settings {
-		known := append(optionNames(), keepOption, gapsOption, "Cron")
+		known := append(optionNames(), keepOption, "Cron")
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))
 		if first, _ := s.setting(setting.On, setting.Option); first != setting { // place.Start would refuse it
 			errs = append(errs, fmt.Errorf("%s has the option %s twice", setting.On, setting.Option))
