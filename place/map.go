@@ -4,6 +4,8 @@ package place
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"iter"
 	"maps"
 
@@ -56,3 +58,8 @@ func (m Map[K, V]) All() iter.Seq2[K, V] { return codec.All[K, V](m.t) }
 
 // MarshalJSON implements [json.Marshaler]. The result is the same as for a plain map with the same elements.
 func (m Map[K, V]) MarshalJSON() ([]byte, error) { return json.Marshal(maps.Collect(m.All())) }
+
+// MarshalJSONTo is MarshalJSON with the options of the encoder, which then also apply to the elements.
+func (m Map[K, V]) MarshalJSONTo(out *jsontext.Encoder) error {
+	return jsonv2.MarshalEncode(out, maps.Collect(m.All()))
+}

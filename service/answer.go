@@ -3,9 +3,8 @@
 package service
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"math"
 	"net/http"
 	"strconv"
@@ -38,6 +37,9 @@ type Problem struct {
 // The client sees the text that was declared with [Error], without what wraps it, and why its request cannot be parsed.
 // For any other error the body has a fixed phrase, and the error is logged.
 //
+// The value is written as by encoding/json. A protobuf message with the opaque API, at any depth, is written as by
+// protojson, with the field names of its .proto file. The same holds for [Stream] and [Events].
+//
 // A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
 // or the delay of [place.NotNow].
 //
@@ -66,18 +68,15 @@ func writeProblem(w http.ResponseWriter, o outcome.Outcome, err error) {
 }
 
 func writeJSON(w http.ResponseWriter, status int, body any) {
-	var text bytes.Buffer
-	out := json.NewEncoder(&text)
-	out.SetEscapeHTML(false) // it is no page
-	if err := out.Encode(body); err != nil {
+	text, err := marshalJSON(body, jsontext.EscapeForHTML(false)) // it is no page
+	if err != nil {
 		status = http.StatusInternalServerError
-		text.Reset()
 		outcome.Log(outcome.Outcome{Status: status, Text: outcome.InternalError}, err)
-		_ = json.NewEncoder(&text).Encode(Problem{Error: outcome.InternalError, Maybe: true}) // text always can
+		text, _ = marshalJSON(Problem{Error: outcome.InternalError, Maybe: true}) // text always can
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(text.Bytes()) // who asked may have gone
+	_, _ = w.Write(append(text, '\n')) // who asked may have gone
 }
 
 // responseTo is outcome.Of for the request that w answers.

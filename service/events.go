@@ -57,7 +57,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			if !more {
 				return
 			}
-			data, err := json.Marshal(v)
+			data, err := marshalJSON(v)
 			if err != nil {
 				outcome.Log(outcome.Outcome{Status: http.StatusInternalServerError, Text: outcome.InternalError}, err)
 				data, _ = json.Marshal(Problem{Error: "the event cannot be written", Maybe: true}) // text always can

@@ -58,7 +58,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 			for state, err := range sequence {
 				var data []byte
 				if err == nil {
-					data, err = json.Marshal(state)
+					data, err = marshalJSON(state)
 					if err != nil {
 						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", banyan.ErrReplyLost, err)
 					}

@@ -53,9 +53,7 @@ func isProtobufCache(t reflect.Type, f reflect.StructField) bool {
 }
 
 // hasOpaqueAPI reports whether t is a generated message whose data is in unexported fields.
-func hasOpaqueAPI(t reflect.Type) bool {
-	return protomsg.Is(t) && strings.HasPrefix(t.Field(0).Tag.Get("protogen"), "opaque.")
-}
+func hasOpaqueAPI(t reflect.Type) bool { return protomsg.IsOpaque(t) }
 
 // storedAsWire reports whether p is that of a message in the second form.
 func (p *plan) storedAsWire() bool { return p.protobuf && p.marshalers[0].tag == tagTerm }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 
 	"github.com/banyan-go/banyan/internal/guard"
 )
@@ -30,6 +31,11 @@ func Is(t reflect.Type) bool {
 	}
 	_, ok := reflect.PointerTo(t).MethodByName("ProtoReflect")
 	return ok
+}
+
+// IsOpaque reports whether t is a generated message whose data is in unexported fields.
+func IsOpaque(t reflect.Type) bool {
+	return Is(t) && strings.HasPrefix(t.Field(0).Tag.Get("protogen"), "opaque.")
 }
 
 // IsTimestamp reports whether t is the struct of google.protobuf.Timestamp.
