@@ -38,7 +38,7 @@ func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error
 		return nil, nil, nil
 	}
 	msg := mt.New()
-	if err := terms.Into(t, msg, p.node); err != nil {
+	if err := terms.Copy(m.term(), msg, p.node); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
 	}
 	return mt.r, mt.r.msg.address(msg), nil
@@ -79,7 +79,7 @@ func askedResult(c *call, want *payload, failure error) (r parcel, err error) {
 		reply = term.Tuple{Atom("error"), reason}
 	}
 	r.box = want.allocate()
-	if err := typereg.Terms.Load().Into(reply, want.pointer(r.box), c.node); err != nil {
+	if err := typereg.Terms.Load().Copy(reply, want.pointer(r.box), c.node); err != nil {
 		return r, errors.Join(ErrReplyLost, fmt.Errorf("the reply cannot be decoded: %w", err))
 	}
 	return r, nil

@@ -16,7 +16,8 @@ import (
 type Foreign interface{}
 
 // Ask is a call with any term, gen_server:call(Dest, Term). The reply is decoded into R by the rules of the wire; with R
-// any it is the term as it came, {error, Reason} too. With any other R a reply {error, Reason} is an error.
+// any it is the value that a Go server has returned, or the term as it came, {error, Reason} too.
+// With any other R a reply {error, Reason} is an error.
 // A Go server gets the term as the message type that it has registered for it, on this node as on any other.
 type Ask[R any] struct {
 	// Term is the request: any value that can be sent.
@@ -37,7 +38,7 @@ func (a Ask[R]) Call(s Foreign, self *Self) (R, error) {
 	}
 	r, ok := v.(R)
 	if terms := typereg.Terms.Load(); !ok && terms != nil {
-		ok = terms.Into(v, &r, self.node) == nil
+		ok = terms.Copy(v, &r, self.node) == nil
 	}
 	if !ok {
 		return zero, fmt.Errorf("%w: the reply has type %T, want %v", ErrNotUnderstood, v, reflect.TypeFor[R]())

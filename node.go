@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -33,7 +32,6 @@ type Node struct {
 	cfg      config
 	logger   *slog.Logger
 	trail    *audit.Trail
-	arrivals sync.Map // of reflect.Type to *arrival
 
 	sched     *sched.Scheduler
 	procs     processTable

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -30,10 +31,11 @@ type remoteTable struct {
 type remoteNode struct {
 	Peer
 	n        *Node
-	name     Atom        // of the Peer
-	outsider PID         // of n
-	banyan   atomic.Bool // the peer said that it is one of us
-	since    int64       // on the node's clock
+	name     Atom         // of the Peer
+	outsider PID          // of n
+	banyan   atomic.Bool  // the peer said that it is one of us
+	version  atomic.Int32 // of the protocol, from its hello
+	since    int64        // on the node's clock
 
 	greeting  greeting
 	abandoned abandonedCalls
@@ -326,9 +328,6 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 	if err == nil && !l.greeting.known.Load() && s.Op <= OpSendAlias {
 		err = l.awaitHints(ctx, from, s.Body.Value, s.Body.Typed, 0)
 	}
-	if err == nil && s.Op <= OpSendAlias && s.Body.Kind == BodyTerm && !s.Body.Typed {
-		l.checkArrival(s.Body.Value)
-	}
 	if err == nil && s.Body.Carried != "" {
 		var carried carry.Set
 		carried, err = l.carries(from, carry.Set(s.Body.Carried))
@@ -425,8 +424,8 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 		return ErrMailboxFull
 	}
 	value := c.rec.msg.pointerIn(&c.query)
-	if !l.greeting.known.Load() && !c.rec.foreign {
-		if err = l.awaitHints(ctx, from, value, true, until); err == nil && !noWait(ctx) {
+	if !l.greeting.known.Load() {
+		if err = l.awaitHints(ctx, from, value, true, until); err == nil && !noWait(ctx) && !c.rec.foreign {
 			err = l.awaitGreeting(ctx, from, until, helloTime) // so that the deadline travels
 		}
 		if err != nil {
@@ -438,6 +437,9 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 		return err
 	}
 	ref := n.newRef()
+	if c.rec.foreign && c.rec.reply.typ.Kind() == reflect.Interface {
+		ref.Words[2] |= wantsReplyType
+	}
 	pr := &pendingReply{c: c, gen: gen, rec: c.rec, l: l}
 	c.pending = pr
 	system := c.rec == systemRecord()
@@ -495,7 +497,7 @@ func (t *remoteTable) pendingReply(ref Reference) (ReplyType, bool) {
 	}
 	pr := v.(*pendingReply)
 	return ReplyType{Type: pr.rec.reply.typ, Raw: pr.rec == callRecord[Foreign, any, Ask[any]](),
-		Term: pr.rec.foreign || pr.rec == systemRecord(), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
+		Term: pr.rec == systemRecord(), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
 }
 
 // takeRef removes a call from the tables; only one gets it.
@@ -539,6 +541,8 @@ func (rc *remoteCaller) answer(c *call, gen uint32, r any, err error, load Load)
 	}
 	if v, ok := r.(*any); ok && v != nil && rc.untyped { //lint:any the reply of TermCall
 		r = bareTerm(*v)
+	} else if rc.tag.Words[2]&wantsReplyType != 0 && r != nil && err == nil && rc.l.keepsTypes() {
+		r = bareTerm(reflect.ValueOf(r).Elem().Interface())
 	}
 	s := replySignal(rc.from, rc.tag, rc.term, r, err)
 	if _, ok := err.(*notDelivered); !ok { // that is the node's own word, and has no sender: see ReplyType
@@ -548,7 +552,7 @@ func (rc *remoteCaller) answer(c *call, gen uint32, r any, err error, load Load)
 	rc.l.control(s)
 }
 
-// bareTerm returns a pointer to a message that is encoded as v, without hints.
+// bareTerm returns a pointer to a message that is encoded as the plain message v.
 func bareTerm(v any) *Tell { return &Tell{v} } //lint:any a term
 
 // replySignal is a reply: to the alias if the tag is one of ours or [alias|Ref], else to the caller's pid.

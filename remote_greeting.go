@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -51,9 +52,12 @@ func (g *greeting) settle() {
 const hintTime = 30 * time.Second
 
 // awaitHints is awaitGreeting for a message that would arrive changed without hints. If typed, v points to it.
-// Under NoWait such a message is refused. Banyan's own messages do not depend on hints.
+// Under NoWait such a message is refused. Banyan's own calls and casts do not depend on hints.
 func (l *remoteNode) awaitHints(ctx context.Context, from caller, v any, typed bool, until int64) error {
-	if v != nil && isOwnMessage(reflect.TypeOf(v)) {
+	if m, ok := v.(termMessage); ok && typed {
+		v, typed = m.term(), false
+	}
+	if typed && v != nil && isOwnMessage(reflect.TypeOf(v)) {
 		return nil
 	}
 	if terms := typereg.Terms.Load(); l.n.sched.Exact() >= l.since+int64(hintTime) || terms == nil || !terms.NeedsHints(v, typed) {
@@ -64,6 +68,37 @@ func (l *remoteNode) awaitHints(ctx context.Context, from caller, v any, typed b
 		return ErrLinkFull
 	}
 	return l.awaitGreeting(ctx, from, until, hintTime)
+}
+
+// awaitArgs is awaitHints for the arguments of a spawn request.
+func (l *remoteNode) awaitArgs(ctx context.Context, from caller, args []any) error {
+	for _, arg := range args {
+		if l.greeting.known.Load() {
+			break
+		}
+		if err := l.awaitHints(ctx, from, arg, false, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// wantsReplyType is set in the last word of the tag of an Ask whose reply is an interface. A registered call then sends
+// the type of its reply, which its own callers know. The flag is in the tag because an Erlang node only echoes that,
+// so the caller need not wait for hello.
+const wantsReplyType = 1 << 30
+
+// keepsTypes reports whether the peer takes the Go types of untyped values.
+func (l *remoteNode) keepsTypes() bool { return l.version.Load() >= protocol.KeepsTypes }
+
+// KeepsTypes reports whether a node that has sent a request takes the Go types of untyped values. This node, which
+// may also be given as "", does.
+func (internals) KeepsTypes(n *Node, peer Atom) bool {
+	if peer == "" || peer == n.name {
+		return true
+	}
+	l := n.remotes.get(peer)
+	return l != nil && l.keepsTypes()
 }
 
 // probe makes the peer send something, once.

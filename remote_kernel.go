@@ -4,6 +4,7 @@ package banyan
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -70,6 +71,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 		l.refuse(m.Version)
 		return true
 	}
+	l.version.Store(int32(min(m.Version, math.MaxInt32)))
 	l.banyan.Store(true)
 	l.n.remotes.version.Add(1)
 	if f, ok := l.Peer.(Friend); ok {

@@ -146,12 +146,14 @@ func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opt
 	return pid, nil
 }
 
-// spawnHere is SpawnFunc on this node. The function gets a copy of the arguments, as terms if package etf is linked.
+// spawnHere is SpawnFunc on this node. The function gets a copy of the arguments if package etf is linked.
 func (n *Node) spawnHere(from caller, req SpawnRequest, opts []SpawnOption) (PID, error) {
 	args := slices.Clone(req.Args)
 	if terms := typereg.Terms.Load(); terms != nil {
-		if err := terms.Into(req.Args, &args, n); err != nil {
-			return PID{}, err
+		for i, arg := range req.Args {
+			if err := terms.Copy(arg, &args[i], n); err != nil {
+				return PID{}, fmt.Errorf("argument %d: %w", i+1, err)
+			}
 		}
 	}
 	by := Spawner(n)
@@ -227,6 +229,9 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 	l, err := n.link(ctx, from, node, 0)
 	if err == nil && name != "" {
 		name, err = l.spawnName(ctx, from, name)
+	}
+	if err == nil {
+		err = l.awaitArgs(ctx, from, req.Args)
 	}
 	if err != nil {
 		return nil, err

@@ -149,7 +149,7 @@ type ReplyType struct {
 	Type reflect.Type
 	// Raw: the reply is a foreign server's, and wanted as the term that it is; {error, Reason} is one too.
 	Raw bool
-	// Term says that the call is an Ask or a system message, whose reply is decoded as if an Erlang node had sent it.
+	// Term says that the call is a system message, whose reply is decoded as if an Erlang node had sent it.
 	Term bool
 	// Answer, for Complete with an error, says that the server itself answered that. Else it is the word of its node's runtime,
 	// which alone can say that a call was not delivered.

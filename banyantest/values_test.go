@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/event"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // sample has a field for each way in which a term loses something of a Go value.
@@ -311,9 +313,9 @@ func TestValuesInInterfaces(t *testing.T) {
 		}
 
 		reply, err := banyan.CallAny(ctx, to.PID(), []any{"a", false})
-		wantSame(t, "the reply to Ask", etf.Map{{Key: []byte("a"), Value: etf.Atom("true")}}, reply, err)
+		wantSame(t, "the reply to Ask", map[string]any{"a": true}, reply, err)
 		request, err := banyan.Call(c.Node("b@sim").Context(ctx), banyan.At[*mirror]("mirror", "b@sim"), lastKept{})
-		wantSame(t, "Ask", etf.List{[]byte("a"), etf.Atom("false")}, request, err)
+		wantSame(t, "Ask", []any{"a", false}, request, err)
 	})
 }
 
@@ -332,8 +334,27 @@ func init() {
 	event.Register[any]()
 }
 
-// untypedForms are values, and what a receiver gets that names no type.
-var untypedForms = []struct{ sent, want any }{
+type untypedForm struct{ sent, want any }
+
+// withEachPeer is withMirror for nodes that keep the types of untyped values, and for older ones, which get terms.
+func withEachPeer(t *testing.T,
+	f func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror], forms []untypedForm)) {
+	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror]) {
+		var forms []untypedForm
+		for _, form := range untypedForms {
+			forms = append(forms, untypedForm{form.sent, form.sent})
+		}
+		f(ctx, t, c, to, forms)
+	})
+	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror]) {
+		protocol.Pretend(c.Node("a@sim"), protocol.KeepsTypes-1)
+		protocol.Pretend(c.Node("b@sim"), protocol.KeepsTypes-1)
+		f(ctx, t, c, to, untypedForms)
+	})
+}
+
+// untypedForms are values, and their terms.
+var untypedForms = []untypedForm{
 	{"a", []byte("a")},
 	{errSample, etf.Tuple{etf.Atom("error"), etf.Atom("banyantest.sample")}},
 	{nil, etf.Atom("nil")},
@@ -349,8 +370,8 @@ var untypedForms = []struct{ sent, want any }{
 	{[]any{square{"a"}}, etf.List{square{[]byte("a")}}},
 }
 
-func TestUntypedMessagesArriveAsTerms(t *testing.T) {
-	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror]) {
+func TestUntypedMessages(t *testing.T) {
+	withEachPeer(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, to banyan.Ref[*mirror], forms []untypedForm) {
 		b, foreign := c.Node("b@sim"), banyan.At[banyan.Foreign]("mirror", "b@sim")
 		for how, send := range map[string]func(any) error{
 			"Send":     func(m any) error { return banyan.Send(ctx, to.PID(), m) },
@@ -358,7 +379,7 @@ func TestUntypedMessagesArriveAsTerms(t *testing.T) {
 			"Tell":     func(m any) error { return banyan.Cast(ctx, foreign, banyan.Tell{Term: m}) },
 			"Ask":      func(m any) error { _, err := banyan.CallAny(ctx, to.PID(), m); return err },
 		} {
-			for _, tc := range untypedForms {
+			for _, tc := range forms {
 				sent := send(tc.sent)
 				time.Sleep(time.Second) //lint:sleep virtual time
 				got, err := banyan.Call(b.Context(ctx), banyan.At[*mirror]("mirror", "b@sim"), lastKept{})
@@ -366,15 +387,16 @@ func TestUntypedMessagesArriveAsTerms(t *testing.T) {
 			}
 		}
 		got, err := banyan.CallAny(ctx, to.PID(), etf.Atom("optional"))
-		wantSame(t, "the reply of TermCall", etf.Map(nil), got, err)
+		i := slices.IndexFunc(forms, func(f untypedForm) bool { return reflect.TypeOf(f.sent) == reflect.TypeFor[optional]() })
+		wantSame(t, "the reply of TermCall", forms[i].want, got, err)
 	})
 }
 
-func TestUntypedRepliesArriveAsTerms(t *testing.T) {
-	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror]) {
+func TestUntypedReplies(t *testing.T) {
+	withEachPeer(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror], forms []untypedForm) {
 		b := c.Node("b@sim")
 		p := banyantest.NewProbe(t, b)
-		for _, tc := range untypedForms {
+		for _, tc := range forms {
 			go func() {
 				if err := banyantest.Expect[banyan.Request](p, time.Second).Reply(b.Context(ctx), tc.sent); err != nil {
 					t.Error(err)
@@ -383,21 +405,19 @@ func TestUntypedRepliesArriveAsTerms(t *testing.T) {
 			got, err := banyan.CallAny(ctx, p.PID(), 1)
 			wantSame(t, fmt.Sprintf("Request.Reply of %T", tc.sent), tc.want, got, err)
 
-			if _, ok := tc.sent.(optional); ok { // a typed handler cannot tell an Ask from a typed call
-				continue
-			}
+			// A typed reply has hints for older nodes too. They ignore them, which a node that pretends does not.
 			local, err := banyan.SpawnState(b, &mirror{last: tc.sent})
 			if err != nil {
 				t.Fatal(err)
 			}
 			got, err = banyan.CallAny(ctx, local.PID(), lastKept{})
-			wantSame(t, fmt.Sprintf("a typed reply of %T to Ask", tc.sent), tc.want, got, err)
+			wantSame(t, fmt.Sprintf("a typed reply of %T to Ask", tc.sent), tc.sent, got, err)
 		}
 	})
 }
 
-func TestUntypedEventsArriveAsTerms(t *testing.T) {
-	withMirror(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror]) {
+func TestUntypedEvents(t *testing.T) {
+	withEachPeer(t, func(ctx context.Context, t *testing.T, c *banyantest.Sim, _ banyan.Ref[*mirror], forms []untypedForm) {
 		b, got := c.Node("b@sim"), make(chan any, 1)
 		m, err := event.Start[any](b, banyan.Name("events"))
 		if err == nil {
@@ -408,7 +428,7 @@ func TestUntypedEventsArriveAsTerms(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, tc := range untypedForms {
+		for _, tc := range forms {
 			if err := event.SyncNotify(ctx, banyan.At[*event.Manager[any]]("events", "b@sim"), tc.sent); err != nil {
 				t.Fatal(err)
 			}

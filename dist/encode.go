@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/control"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
 )
 
@@ -21,6 +22,7 @@ type encoder struct {
 	buf   []byte
 
 	takesHints bool // of the peer; set before each signal
+	keepsTypes bool // likewise
 	hints      hint.Writer
 }
 
@@ -98,6 +100,7 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 		table = nil
 	}
 	e.enc.Reset(e.buf[:0], table)
+	friend.Of[etf.Encoder]().KeepTypes(&e.enc, e.keepsTypes)
 	if plain {
 		e.enc.Version()
 	}
@@ -122,7 +125,7 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 			err = e.enc.Term(goError(s.Reason))
 		}
 	case control.Args:
-		err = e.enc.Term(etf.List(s.Spawn.Args))
+		err = e.args(s.Spawn.Args)
 	}
 	if err == nil {
 		err = e.enc.Err()

@@ -39,6 +39,18 @@ func (e *encoder) hintedBody(s *banyan.Signal) error {
 	return nil
 }
 
+// args writes the arguments of a spawn request.
+func (e *encoder) args(args []any) error {
+	if !e.keepsTypes {
+		return e.enc.Term(etf.List(args))
+	}
+	packed := make(etf.List, len(args))
+	for i, arg := range args {
+		packed[i] = friend.Of[etf.Encoder]().Pack(arg)
+	}
+	return e.enc.Term(packed)
+}
+
 // hintClass adds the class of the error that is written next.
 func (e *encoder) hintClass(err error) {
 	if !e.takesHints {

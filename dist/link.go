@@ -53,6 +53,7 @@ type link struct {
 	clockWake           chan struct{}
 
 	friend        atomic.Bool   // the peer is one of us, and understands our words; see Agreed
+	keepsTypes    atomic.Bool   // see protocol.KeepsTypes; set before friend
 	beaterAnswers atomic.Bool   // the beater runs often enough to answer dataSeen, so the clock is not woken for it
 	beatAt        int64         // the beater's: when it last sent a tick, as lastWrite
 	announced     time.Duration // the beater's: how often we have promised it to show life

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // What the links of two Banyan nodes say to each other beside Erlang's protocol: messages to a name that no process has. An Erlang
@@ -26,7 +27,8 @@ const (
 )
 
 // Agreed implements banyan.Friend: the peer has greeted us.
-func (l *link) Agreed(int) {
+func (l *link) Agreed(version int) {
+	l.keepsTypes.Store(version >= protocol.KeepsTypes)
 	if !l.friend.Swap(true) {
 		l.t.wakeBeater() // he is to be told of our beats
 	}

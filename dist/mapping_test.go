@@ -104,16 +104,12 @@ func TestErrorsInFields(t *testing.T) {
 		if title, _ := odd.Get(etf.Atom("title")); err != nil || title != 7 {
 			return fmt.Errorf("%v %v", odd, err)
 		}
-		failure, err := receive[etf.Tuple](self)
-		if err != nil || !etf.Equal(failure, etf.Tuple{etf.Atom("error"), etf.Atom("shop.out")}) {
+		failure, err := receive[error](self)
+		if err != nil || failure != errOut {
 			return fmt.Errorf("%v %v", failure, err)
 		}
-		var back error
-		if err := etf.FromTerm(failure, &back, self.Node()); err != nil || back != errOut {
-			return fmt.Errorf("%v %v", back, err)
-		}
-		text, err := receive[[]byte](self)
-		if err != nil || string(text) != "a text" {
+		text, err := receive[string](self)
+		if err != nil || text != "a text" {
 			return fmt.Errorf("%v %v", text, err)
 		}
 		return nil

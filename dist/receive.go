@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
 )
 
@@ -240,6 +241,10 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 	s.Spawn.Args = args
 	if at := r.port.SpawnArgs(s.Spawn); at != nil {
 		r.typedArgs(s.Spawn, at)
+	} else if r.l.friend.Load() {
+		for i, arg := range args {
+			args[i] = friend.Of[etf.Encoder]().Unpacked(arg, r.dec.Env)
+		}
 	}
 	return true, nil
 }
@@ -248,7 +253,11 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 func (r *receiver) typedArgs(req *banyan.SpawnRequest, at *banyan.SpawnArgs) {
 	v, into := at.New()
 	for i, p := range into {
-		if err := etf.FromTerm(req.Args[i], p, r.dec.Env); err != nil {
+		packed, err := friend.Of[etf.Encoder]().Unpack(req.Args[i], p, r.dec.Env)
+		if !packed {
+			err = etf.FromTerm(req.Args[i], p, r.dec.Env)
+		}
+		if err != nil {
 			req.Bad = at.Bad(req.Function, i, err)
 			return
 		}

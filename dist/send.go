@@ -43,7 +43,7 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	e := l.t.encode.get()
 	defer l.t.encode.put(e)
-	e.takesHints = friend
+	e.takesHints, e.keepsTypes = friend, friend && l.keepsTypes.Load()
 	ctl, err := e.signal(l.t.nobody, s, l.plain, friend, l.forms)
 	if err == nil && friend && s.From.ID == outsider && len(e.enc.Bytes()) > frame.PieceSize {
 		l.bulkAt.Store(max(l.now(), 1))

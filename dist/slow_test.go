@@ -170,11 +170,11 @@ func TestLanesOfGoroutines(t *testing.T) {
 		done := make(chan bool)
 		go func() { // the reader of b is slow: the large message is on its way for long
 			<-hold
-			send("passes")
+			send([]byte("passes"))
 			done <- true
 		}()
 		send(big)
-		send("behind")
+		send([]byte("behind"))
 		hold <- true
 		<-done
 		var got []string

@@ -37,7 +37,7 @@
 //
 // So an any holds terms: a string sent in one arrives as the binary it is on the wire, []byte, an int32 as int, an
 // error as the tuple {error, Reason}. Fields and messages of a Go type keep theirs. [FromTerm] makes Go values of such
-// terms.
+// terms. Messages between Banyan nodes also carry those types: see docs/wire.md.
 //
 // Channels, functions, unsafe pointers, complex numbers, uintptr, unexported fields and structs that are neither
 // registered nor implied are errors that name the field. [TermMarshaler] and [TermUnmarshaler] replace the mapping of a

@@ -6,6 +6,8 @@ import (
 	"math"
 	"math/big"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/hint"
 )
 
 // Term writes any value that has a mapping, see the package comment. After an error the buffer is as it was before.
@@ -76,6 +78,8 @@ func (e *Encoder) term(v any) error {
 		return e.nested(v.Tail)
 	case Bitstring:
 		return e.bitstring(&v)
+	case hint.Packed:
+		return e.pack(v)
 	default:
 		return e.planned(v)
 	}

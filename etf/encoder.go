@@ -29,6 +29,9 @@ type Encoder struct {
 	// places is scratch of hashKeys.
 	places []uint32
 	hints  *hint.Writer // see hint.go
+	// keepsTypes says that the receiver takes the types of a hint.Plain and a hint.Packed. packed says that it got one
+	// of the latter.
+	keepsTypes, packed bool
 	// private is set while the content of a Fields hint is written: see hint_fields.go.
 	private *privateWalk
 
@@ -49,6 +52,7 @@ type Encoder struct {
 // with nil they are written in full. e owns buf until the next Reset.
 func (e *Encoder) Reset(buf []byte, atoms *AtomTable) {
 	e.buf, e.atoms, e.depth, e.err, e.hints = buf, atoms, 0, nil, nil
+	e.keepsTypes, e.packed = false, false
 	if e.cycle.depth > 0 {
 		e.cycle = cycle{}
 	}

@@ -16,11 +16,11 @@ import (
 // and Decoder.hints are nil. Generic terms, errors and the results of MarshalTerm never have any: see Encoder.unhinted.
 
 func needsHints(v any, typed bool) bool {
-	e := Encoder{hints: new(hint.Writer)}
+	e := Encoder{hints: new(hint.Writer), keepsTypes: true}
 	if !typed {
 		v = new(hint.Plain(v))
 	}
-	return e.Pointer(v) == nil && len(e.hints.Bytes()) > 0
+	return e.Pointer(v) == nil && (len(e.hints.Bytes()) > 0 || e.packed)
 }
 
 // unhinted is term without hints.
@@ -115,7 +115,7 @@ func isExactlyZero(v reflect.Value) bool {
 
 // goFloat writes a float of a Go type. With hints it may be NaN or infinite.
 func (e *Encoder) goFloat(f float64) error {
-	if e.hints == nil || !math.IsNaN(f) && !math.IsInf(f, 0) {
+	if e.hints == nil || e.hints.TermsOnly || !math.IsNaN(f) && !math.IsInf(f, 0) {
 		return e.float(f)
 	}
 	e.hints.Add(len(e.buf), hint.NonFinite)
@@ -145,6 +145,9 @@ func hintTimes(p *plan, unit time.Duration) {
 		start, t := len(e.buf), *(*time.Time)(p)
 		err := enc(e, p)
 		if e.hints == nil || err == nil && t.Location() == time.UTC && t.Nanosecond()%int(unit) == 0 {
+			return err
+		}
+		if err != nil && e.hints.TermsOnly {
 			return err
 		}
 		e.hints.AddTime(start, t)

@@ -16,6 +16,9 @@ type grant = friend.Grant[internals]
 // Record makes the Encoder add hints to w, until it is reset or w is nil.
 func (internals) Record(e *Encoder, w *hint.Writer) { e.hints = w }
 
+// KeepTypes makes the Encoder write the types of untyped values, until it is reset.
+func (internals) KeepTypes(e *Encoder, keep bool) { e.keepsTypes = keep }
+
 // Apply makes the Decoder follow the hints of r, until it is reset or r is nil.
 func (internals) Apply(d *Decoder, r *hint.Reader) { d.hints = r }
 

@@ -76,7 +76,7 @@ func init() {
 		return err
 	})
 	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Strictly: fromTermStrictly, Generic: genericTerm, StructName: structName,
-		NeedsHints: needsHints, Text: errorText})
+		NeedsHints: needsHints, Copy: copyWithHints, Text: errorText})
 }
 
 // planFor returns the plan of t, compiling it if need be.

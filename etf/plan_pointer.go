@@ -75,6 +75,7 @@ func (c *compiler) hooks(p *plan, path string) (bool, error) {
 			}
 			return e.nested(v)
 		}
+		hintWrappers(p)
 	}
 	if unmarshals {
 		p.receiver = true

@@ -4,6 +4,7 @@ package global
 
 import (
 	"math/rand/v2"
+	"strconv"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -32,7 +33,7 @@ func (s *server) TermCall(self *banyan.Self, request any) (any, error) { //lint:
 				s.core.delLock(id[0], id[1], by)
 			}
 		})
-		return done, nil
+		return atom(strconv.FormatBool(done)), nil
 	case tag == "register" && len(args) == 3, tag == "register_ext" && len(args) == 4:
 		n, ok := namedOf(args[:3])
 		if !ok {

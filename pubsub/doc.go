@@ -46,8 +46,8 @@
 //   - A slow subscriber or node never blocks a publisher or another subscriber. A subscription that misses messages
 //     because it or its node is too slow fails with [ErrLagged].
 //   - Every message and all metadata that a caller receives is its own copy. It is encoded and decoded as package etf
-//     describes, also within one node. Between Go nodes a message keeps the types in its interfaces, its empty slices
-//     and its time zones, unless its own type is any: see docs/wire.md.
+//     describes, also within one node. Between Go nodes it keeps the types in its interfaces, its empty slices and its
+//     time zones: see docs/wire.md.
 //   - Nodes that stay connected converge on the same members.
 //
 // # When a node fails
@@ -67,6 +67,7 @@
 //	encoded message                     1 MiB
 //	hints of a message                  4 MiB
 //	encoded metadata                    4 KiB
+//	hints of metadata                   16 KiB
 //	topics with subscribers, per node   100,000
 //	members, per node that they join    100,000
 //

@@ -23,12 +23,13 @@ var (
 
 // The limits. The package documentation and docs/limits.md list them.
 const (
-	maxName    = 255 // bytes in a family name, a topic or a member ID
-	maxMessage = 1 << 20
-	maxExact   = 4 << 20 // less than maxUnreadBytes - maxMessage, so that one message makes no subscriber lag
-	maxMeta    = 4 << 10
-	maxTopics  = 100_000 // with subscribers on one node
-	maxMembers = 100_000 // joined on one node
+	maxName      = 255 // bytes in a family name, a topic or a member ID
+	maxMessage   = 1 << 20
+	maxExact     = 4 << 20 // less than maxUnreadBytes - maxMessage, so that one message makes no subscriber lag
+	maxMeta      = 4 << 10
+	maxMetaExact = 16 << 10
+	maxTopics    = 100_000 // with subscribers on one node
+	maxMembers   = 100_000 // joined on one node
 
 	maxUnread      = 4096 // messages that a subscriber may be behind
 	maxUnreadBytes = 8 << 20
@@ -81,18 +82,8 @@ type payload struct {
 
 func (p payload) size() int { return len(p.data) + len(p.exact) }
 
-// isUntyped reports whether T is an empty interface. Such a topic delivers generic terms, as banyan.Send does.
-func isUntyped[T any]() bool {
-	t := reflect.TypeFor[T]()
-	return t.Kind() == reflect.Interface && t.NumMethod() == 0
-}
-
 func encodeMessage[T any](k key, v T) (m message, err error) {
 	m.Key = k
-	if isUntyped[T]() {
-		m.Data, err = encode("message", v, maxMessage)
-		return m, err
-	}
 	m.Data, m.Exact, err = friend.Of[etf.Encoder]().MarshalExact(&v)
 	if err != nil {
 		return m, fmt.Errorf("encode message: %w", err)
@@ -103,10 +94,22 @@ func encodeMessage[T any](k key, v T) (m message, err error) {
 	return m, checkSize("the list of hints of the message", len(m.Exact), maxExact)
 }
 
+// encodeMeta sets the metadata of a member.
+func encodeMeta[M any](e *entry, meta M) (err error) {
+	e.Meta, e.Exact, err = friend.Of[etf.Encoder]().MarshalExact(&meta)
+	if err != nil {
+		return fmt.Errorf("encode metadata: %w", err)
+	}
+	if err := checkSize("the encoded metadata", len(e.Meta), maxMeta); err != nil {
+		return err
+	}
+	return checkSize("the list of hints of the metadata", len(e.Exact), maxMetaExact)
+}
+
 // decode returns a value that shares no memory with p. A banyan.Ref in it is bound to node.
 func decode[T any](node *banyan.Node, p payload) (T, error) {
 	var v, zero T
-	if len(p.exact) > 0 && !isUntyped[T]() {
+	if len(p.exact) > 0 {
 		if friend.Of[etf.Encoder]().UnmarshalExact(p.data, p.exact, &v, node) == nil {
 			return v, nil
 		}

@@ -43,12 +43,13 @@ type entry struct {
 	Key    key
 	Member string `etf:",omitempty"`
 	Meta   []byte `etf:",omitempty"`
+	Exact  []byte `etf:",omitempty"` // set if Meta needs hints
 }
 
 func (e *entry) isMember() bool { return len(e.Meta) > 0 }
 
 func (e *entry) size() int {
-	return itemOverhead + len(e.Key.Family) + len(e.Key.Topic) + len(e.Member) + len(e.Meta)
+	return itemOverhead + len(e.Key.Family) + len(e.Key.Topic) + len(e.Member) + len(e.Meta) + len(e.Exact)
 }
 
 // batch is the only message between brokers. The reply is false if the receiver does not know the stream.

@@ -46,7 +46,7 @@ func (f *Presence[M]) Join(ctx context.Context, topic, id string, meta M) (leave
 	b, err := brokerFor(ctx, e.Key)
 	err = cmp.Or(err, ctx.Err(), checkSize("the member ID", len(id), maxName))
 	if err == nil {
-		e.Meta, err = encode("metadata", meta, maxMeta)
+		err = encodeMeta(e, meta)
 	}
 	if err == nil {
 		err = b.join(e)
@@ -137,7 +137,7 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 	var first error
 	list := make([]Member[M], len(v.members))
 	for i, m := range v.members {
-		meta, err := decode[M](v.node, payload{data: m.Meta})
+		meta, err := decode[M](v.node, payload{m.Meta, m.Exact})
 		if err != nil && first == nil {
 			first = v.key.wrap("list", fmt.Errorf("metadata of member %q on %s: %w", m.Member, m.node, err))
 		}

@@ -37,18 +37,39 @@ func TestMessagesAreExact(t *testing.T) {
 	}
 }
 
-// A subscriber of Topics[any] reads only the term that Elixir nodes read.
-func TestUntypedTopicsDeliverTerms(t *testing.T) {
+func TestUntypedValuesKeepTheirTypes(t *testing.T) {
+	topics, presence := pubsub.NewTopics[any]("documents"), pubsub.NewPresence[any]("readers")
+	sent := []any{"text", true, int64(7), nil, []string{"a"}, etf.Atom("a"), map[string]any{"a": "b"}}
+	fiveNodes(t, func(t *testing.T, w world) {
+		inboxes := []*inbox[any]{subscribe(t, w.On(0), topics, "t"), subscribe(t, w.On(1), topics, "t")}
+		for _, m := range sent {
+			check(t, topics.Publish(w.On(0), "t", m))
+		}
+		_, err := presence.Join(w.On(0), "t", "ann", sent)
+		check(t, err)
+		settle()
+		for i, in := range inboxes {
+			if got, _, err := in.take(); !reflect.DeepEqual(got, sent) {
+				t.Errorf("node %d: got %#v, %v", i, got, err)
+			}
+			if got, err := presence.List(w.On(i), "t"); len(got) != 1 || !reflect.DeepEqual(got[0].Meta, sent) {
+				t.Errorf("node %d: members %#v, %v", i, got, err)
+			}
+		}
+	})
+}
+
+// A subscriber of Topics[any] gets a term from a publisher that has declared a type.
+func TestUntypedSubscriberOfTypedTopic(t *testing.T) {
 	typed, untyped := pubsub.NewTopics[document]("documents"), pubsub.NewTopics[any]("documents")
-	sent := document{JSON: map[string]any{"a": "b"}, Optional: []int{}}
+	sent := document{JSON: map[string]any{"a": "b"}, Optional: []int{1}}
 	term, err := etf.TermOf(sent)
 	check(t, err)
 	fiveNodes(t, func(t *testing.T, w world) {
 		in := subscribe(t, w.On(1), untyped, "t")
 		check(t, typed.Publish(w.On(0), "t", sent))
-		check(t, untyped.Publish(w.On(0), "t", "text"))
 		settle()
-		if got, _, err := in.take(); !reflect.DeepEqual(got, []any{term, []byte("text")}) {
+		if got, _, err := in.take(); !reflect.DeepEqual(got, []any{term}) {
 			t.Errorf("got %#v, %v", got, err)
 		}
 	})

@@ -14,7 +14,8 @@ import (
 	"github.com/banyan-go/banyan/etf"
 )
 
-// Call runs a function on a node and gives its result: erpc:call. R is the type of the result, any for the term as it is.
+// Call runs a function on a node and gives its result: erpc:call. R is the type of the result, any for the value
+// that a Go function has returned, or the term of an Erlang function.
 // The node may be an Erlang node, a Banyan node that serves rpc, or this one ("" too), where it is the same in all but speed.
 //
 // It waits until ctx is over; without an end it waits as long as the link to the node holds. Errors: *Error for an
@@ -77,7 +78,7 @@ func callWith[R any](ctx context.Context, n *banyan.Node, node, module, function
 		return r, err
 	}
 	if err := store(n, t, &r); err != nil {
-		return r, fmt.Errorf("the result %s is no %v: %w", brief(t), reflect.TypeFor[R](), err)
+		return r, fmt.Errorf("the result %s is no %v: %w", brief(packing.Unpacked(t, n)), reflect.TypeFor[R](), err)
 	}
 	return r, nil
 }
@@ -157,7 +158,11 @@ func badRPC(t any) error {
 // isolatedArgs makes the arguments ready to be sent. Another node gets copies by nature; this one must be given some.
 func isolatedArgs(n *banyan.Node, node banyan.Atom, args []any) (etf.List, error) {
 	if node != "" && node != n.Name() {
-		return args, nil
+		list := make(etf.List, len(args))
+		for i, a := range args {
+			list[i] = packing.Pack(a)
+		}
+		return list, nil
 	}
 	return termsOf(args)
 }
@@ -166,7 +171,7 @@ func isolatedArgs(n *banyan.Node, node banyan.Atom, args []any) (etf.List, error
 func termsOf(args []any) (etf.List, error) {
 	list := make(etf.List, len(args))
 	for i, a := range args {
-		t, err := isolated(a)
+		t, err := packedCopy(a)
 		if err != nil {
 			return nil, fmt.Errorf("argument %d: %w", i+1, err)
 		}
@@ -204,5 +209,5 @@ var calls atomic.Uint64
 // newRes is the reference by which an answer is known: of this node, and of this package alone.
 func newRes(n *banyan.Node) banyan.Reference {
 	v := calls.Add(1)
-	return banyan.Reference{Node: n.Name(), Creation: n.Creation(), Len: 3, Words: [5]uint32{uint32(v) & (1<<18 - 1), uint32(v >> 18), 1 << 31}}
+	return banyan.Reference{Node: n.Name(), Creation: n.Creation(), Len: 3, Words: [5]uint32{uint32(v) & (1<<18 - 1), uint32(v >> 18), ownRes}}
 }

@@ -19,7 +19,8 @@
 // # Names and types
 //
 // A function has an Erlang name: module, function and number of arguments. Arguments and results are encoded by package
-// etf. An argument that does not fit its Go type never reaches the function.
+// etf, and keep their Go types between Go nodes. An argument that does not fit its Go type never reaches the
+// function.
 //
 // Erlang nodes use rpc to resolve conflicts between global names. A visible node that runs both package global and an
 // rpc server must register the resolver, or conflicting names are lost:

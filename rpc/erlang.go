@@ -39,7 +39,11 @@ func RegisterErlang(s *Server, opts ...ErlangOption) error {
 	for _, o := range opts {
 		o.erlang(e)
 	}
-	return s.Register(slices.Concat(e.nodeFunctions(), e.processFunctions(), e.systemFunctions(), e.ioFunctions())...)
+	functions := slices.Concat(e.nodeFunctions(), e.processFunctions(), e.systemFunctions(), e.ioFunctions())
+	for i := range functions {
+		functions[i].terms = true
+	}
+	return s.Register(functions...)
 }
 
 // erlang is what these functions stand on.
@@ -93,7 +97,7 @@ func (e *erlang) nodeFunctions() []Function {
 				return nil, &banyan.UndefinedError{Module: req.Module, Function: req.Function, Args: req.Args}
 			}
 			req.Caller, req.GroupLeader = c.req.Caller, c.req.GroupLeader
-			v, err := f.invoke(&call{Self: c.Self, req: req})
+			v, err := f.invoke(newCall(req))
 			if err != nil {
 				o := failed(f.key, req.Args, err)
 				stack, _ := o.stack.(etf.List)

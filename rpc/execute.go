@@ -22,6 +22,8 @@ func (s *Server) executeCall(self *banyan.Self, args []any) error {
 	}
 	c := newCall(req)
 	c.monitored = true
+	res, _ := args[0].(banyan.Reference)
+	c.packs = res.Words[2] == ownRes && req.keepsTypes()
 	return s.run(c).answer(args[0])
 }
 
@@ -88,6 +90,7 @@ func (s *Server) execute(c *call) outcome {
 	}
 	defer s.running.Add(-1)
 	f, ok := s.find(req.key())
+	c.unpack(f.terms)
 	if !ok {
 		return undefined(req.key(), req.Args)
 	}
@@ -107,11 +110,11 @@ func invoke(f Function, c *call) (o outcome) {
 		p := &banyan.PanicError{Value: fmt.Sprint(v), Stack: string(debug.Stack()), Err: err}
 		logqueue.Of(req.Self.Node()).Error("rpc function panicked", "function", f.String(), "from", req.Caller.String(),
 			"panic", p.Value, "stack", p.Stack)
-		o = outcomeOf(f.key, req.Args, nil, p)
+		o = c.outcomeOf(nil, p)
 		o.stack = etf.List{etf.Tuple{f.key.module, f.key.function, f.key.arity, panickedAt()}}
 	}()
 	v, err := f.invoke(c)
-	return outcomeOf(f.key, req.Args, v, err)
+	return c.outcomeOf(v, err)
 }
 
 // panickedAt is Erlang's location of the line that panicked; called while the panic is on the stack.

@@ -21,6 +21,7 @@ type Function struct {
 	in      []reflect.Type // nil for Raw
 	out     reflect.Type
 	invoke  func(c *call) (any, error)
+	terms   bool         // it is one of Erlang's, and takes only terms
 	ungated bool         // see internals.SetGate
 	pace    *banyan.Pace // set by Register
 }
@@ -77,7 +78,8 @@ func (f Function) check() error {
 	return errors.Join(errs...)
 }
 
-// Raw is a function that takes its arguments as terms, and gives any value that can travel. The arguments are its own.
+// Raw is a function that takes any arguments, and gives any value that can travel. The arguments are its own: the values
+// that a Go caller has passed, or the terms of an Erlang caller.
 //
 //lint:any terms
 func Raw(module, function banyan.Atom, arity int, f func(ctx context.Context, args []any) (any, error)) Function {
@@ -159,7 +161,10 @@ func argument[A any](c *call, i int) (a A) {
 		return a
 	}
 	t := c.req.Args[i]
-	if err := store(c.req.Self.Node(), t, &a); err != nil {
+	if v, ok := t.(A); ok {
+		return v
+	}
+	if err := store(c.req.Self.Node(), c.sent[i], &a); err != nil {
 		c.bad = misfit(i+1, typeName(reflect.TypeFor[A]()), t, err)
 	}
 	return a
@@ -167,6 +172,13 @@ func argument[A any](c *call, i int) (a A) {
 
 // store puts a term, which becomes the receiver's, into a Go value by the rules of the wire.
 func store[T any](n *banyan.Node, t any, into *T) error {
+	if untyped, ok := any(into).(*any); ok {
+		*untyped = packing.Unpacked(t, n)
+		return nil
+	}
+	if packed, err := packing.Unpack(t, into, n); packed {
+		return err
+	}
 	if v, ok := t.(T); ok {
 		*into = v
 		return nil
@@ -177,7 +189,7 @@ func store[T any](n *banyan.Node, t any, into *T) error {
 			return nil
 		}
 	}
-	return etf.FromTerm(t, into, n)
+	return storeCopy(n, t, into)
 }
 
 // OK is the result of a function that has nothing to say: the atom ok. Anything else is an error for who wants an OK.

@@ -77,9 +77,14 @@ func ofSystem(reason etf.Atom) outcome {
 }
 
 // outcomeOf tells what a function's result and error are to the caller.
-func outcomeOf(k key, args []any, v any, err error) outcome {
+func (c *call) outcomeOf(v any, err error) outcome {
+	k, args := c.req.key(), c.req.Args
 	if err == nil {
-		t, err := isolated(v)
+		isolate := isolated
+		if c.packs {
+			isolate = packedCopy
+		}
+		t, err := isolate(v)
 		if err == nil {
 			return outcome{value: t}
 		}
@@ -121,7 +126,7 @@ func failed(k key, args []any, err error) outcome {
 	case errors.As(err, &bad):
 		info := etf.Map{{Key: argumentKey, Value: bad.argument}, {Key: causeAtom, Value: []byte(bad.Error())}}
 		return outcome{class: ClassError, value: badargAtom,
-			stack: etf.List{etf.Tuple{k.module, k.function, etf.List(args), etf.List{etf.Tuple{errorInfo, info}}}}}
+			stack: etf.List{etf.Tuple{k.module, k.function, termsFor(args), etf.List{etf.Tuple{errorInfo, info}}}}}
 	}
 	err = banyan.Nested(err)
 	return outcome{class: ClassError, value: dist.ReasonTerm(err), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, locationOf(err)}}}
@@ -129,7 +134,7 @@ func failed(k key, args []any, err error) outcome {
 
 // undefined is Erlang's undef: the stack entry holds the arguments.
 func undefined(k key, args []any) outcome {
-	return outcome{class: ClassError, value: undefAtom, stack: etf.List{etf.Tuple{k.module, k.function, etf.List(args), etf.List{}}}}
+	return outcome{class: ClassError, value: undefAtom, stack: etf.List{etf.Tuple{k.module, k.function, termsFor(args), etf.List{}}}}
 }
 
 // isolated makes a term of a value, sharing nothing with it.

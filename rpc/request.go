@@ -21,7 +21,7 @@ type Request struct {
 	GroupLeader banyan.PID
 	// Module and Function are the name under which the function was called.
 	Module, Function banyan.Atom
-	// Args are the arguments, as terms.
+	// Args are the values that a Go caller has passed, or the terms of an Erlang caller.
 	Args []any
 }
 
@@ -41,11 +41,13 @@ type callKey struct{}
 // call is one running function, and its context.
 type call struct {
 	*banyan.Self
-	req Request
-	bad error // the first argument that does not fit
+	req  Request
+	sent []any // req.Args before they were unpacked
+	bad  error // the first argument that does not fit
 
 	deadline time.Time // at which the process is killed; zero for none
 
+	packs     bool // the caller takes a packed result
 	monitored bool // the caller monitors the process for as long as it waits
 	watch     sync.Once
 	waiting   context.Context // see WhileCallerWaits
@@ -74,7 +76,7 @@ func WhileCallerWaits(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-func newCall(req Request) *call { return &call{Self: req.Self, req: req} }
+func newCall(req Request) *call { return &call{Self: req.Self, req: req, sent: req.Args} }
 
 // Deadline implements context.Context.
 func (c *call) Deadline() (time.Time, bool) {

@@ -25,6 +25,7 @@ type job struct {
 	req   Request
 	block bool
 	reply func(any) error
+	packs bool // the reply has hints, so the result keeps its type
 }
 
 func newRex(s *Server) *rex { return &rex{s: s, running: map[banyan.Reference]job{}} }
@@ -39,7 +40,7 @@ func (r *rex) TermCall(self *banyan.Self, request any) (any, error) {
 	if r.full() {
 		return ofSystem(limitAtom).reply(), nil
 	}
-	r.add(self, job{req, op == "block_call", banyan.Defer[any](self).Reply})
+	r.add(self, job{req, op == "block_call", banyan.Defer[any](self).Reply, req.keepsTypes()})
 	return nil, nil
 }
 
@@ -65,10 +66,12 @@ func (r *rex) add(self *banyan.Self, j job) {
 // begin starts a process that answers by its end.
 func (r *rex) begin(self *banyan.Self, j job) {
 	var m banyan.Reference
-	s, req := r.s, j.req // the process gets its own, and nothing of rex
+	s, req, packs := r.s, j.req, j.packs // the process gets its own, and nothing of rex
 	_, err := banyan.Go(self, func(p *banyan.Self) error {
 		req.Self = p
-		return &banyan.TermError{Term: s.run(newCall(req)).reply(), Answer: true}
+		c := newCall(req)
+		c.packs = packs
+		return &banyan.TermError{Term: packing.Unpacked(s.run(c).reply(), p.Node()), Answer: true}
 	}, banyan.Monitored(&m))
 	if err != nil {
 		r.finish(self, j, ofSystem(limitAtom).reply())
@@ -152,7 +155,7 @@ func (r *rex) serve(self *banyan.Self, from banyan.PID, request any) {
 			_ = reply(ofSystem(limitAtom).reply()) // tell has logged it
 			return
 		}
-		r.add(self, job{req, false, reply})
+		r.add(self, job{req, false, reply, false})
 		return
 	}
 	t, ok := request.(etf.Tuple)

@@ -4,9 +4,6 @@ package banyan_test
 
 import (
 	"errors"
-	"log/slog"
-	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,43 +66,10 @@ func TestRecordsMatchFromEveryNode(t *testing.T) {
 	}
 }
 
-func TestSenderLogsTypesThatChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var mu sync.Mutex
-		var logged []string
-		note := func(_ string, r slog.Record) bool {
-			mu.Lock()
-			defer mu.Unlock()
-			for a := range r.Attrs {
-				if r.Message == "message arrives on other nodes as another type" && a.Key == "sent" {
-					logged = append(logged, a.Value.String())
-				}
-			}
-			return true
-		}
-		c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"), banyantest.LogFilter(note))
-		to := banyantest.NewProbe(t, c.Node("a@sim")).PID()
-		ctx := c.Node("b@sim").Context(t.Context())
-		// The first is sent before the peer has said that it is a Banyan node.
-		for _, m := range []any{"first", "again", recordStop{}, structPing{}, &structPing{}, 1, 2.5, etf.List{}} {
-			if err := banyan.Send(ctx, to, m); err != nil {
-				t.Fatal(err)
-			}
-		}
-		<-time.After(time.Second)
-		mu.Lock()
-		defer mu.Unlock()
-		slices.Sort(logged)
-		if want := []string{"*banyan_test.structPing", "banyan_test.recordStop", "string"}; !slices.Equal(logged, want) {
-			t.Errorf("logged %q, want %q", logged, want)
-		}
-	})
-}
-
 func TestSpawnFuncNeedsNoTransport(t *testing.T) {
 	n := banyantest.Node(t)
 	n.Export("m", "f", 1, func(_ *banyan.Self, args []any) error {
-		return banyan.Shutdown(errors.New(string(args[0].([]byte))))
+		return banyan.Shutdown(errors.New(args[0].(string)))
 	})
 	reasons := make(chan error, 2)
 	_, err := banyan.Go(n, func(self *banyan.Self) error {

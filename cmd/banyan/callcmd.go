@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/rpc"
@@ -40,6 +41,10 @@ Exit codes: 0 success, 1 the function failed, 2 invalid usage, 4 unreachable or 
 				if err != nil {
 					return err
 				}
+				v, err = etf.TermOf(v) // JSON does not say which Go types the function expects
+				if err != nil {
+					return usage("invalid argument %s: %w", a, err)
+				}
 				list = append(list, v)
 			}
 			return k.ask(c.Context(), &format{name: "table"}, nil, func(ctx context.Context, node banyan.Atom) error {
@@ -48,6 +53,9 @@ Exit codes: 0 success, 1 the function failed, 2 invalid usage, 4 unreachable or 
 					return explain(node, err)
 				}
 				v, err := rpc.Call[any](ctx, node, banyan.Atom(module), banyan.Atom(function), list...)
+				if err == nil {
+					v, err = etf.TermOf(v) // the output is the same for Erlang nodes and all builds
+				}
 				if err != nil {
 					return explain(node, err)
 				}

@@ -82,6 +82,9 @@ func ensureLoaded(_ context.Context, module atom) (term, error) {
 // erlang calls a function of the module erlang on this node.
 func erlang(ctx context.Context, function atom, args ...term) term {
 	v, err := rpc.Call[term](ctx, banyan.NodeOf(ctx).Name(), "erlang", function, args...)
+	if err == nil {
+		v, err = etf.TermOf(v)
+	}
 	if err != nil {
 		return 0
 	}

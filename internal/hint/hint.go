@@ -39,9 +39,16 @@ const (
 	maxStacked = 32
 )
 
-// Plain is a message that its receiver takes without naming a type. It is encoded with hints only if it is a struct
-// that the receiver recognizes by its term: programs rely on the generic form of everything else.
+// Plain is a message that its receiver takes without naming a type. For a peer that keeps types it is encoded like the
+// content of an interface. For an older one it has hints only if it is a struct that its term names.
 type Plain any
+
+// Packed is a value in a place that has no hints, such as an argument in a list. A peer that keeps types gets it as
+// {'$banyan_packed', Binary}, which has the value with its hints. Any other receiver gets the term of Value.
+type Packed struct {
+	Value  any
+	Binary []byte // nil if it is to be encoded from Value
+}
 
 // Deferred decodes a term with its hints into what p points to. It may be called once.
 type Deferred func(p any) error
@@ -57,6 +64,9 @@ type Writer struct {
 	buf   []byte
 	last  int // the offset of the latest hint
 	types []string
+
+	// TermsOnly refuses values that have no valid term, such as a NaN.
+	TermsOnly bool
 }
 
 // Reset starts an empty list for a message that begins at offset base.

@@ -12,9 +12,11 @@ import (
 
 const (
 	// Version is the version that this build speaks.
-	Version = 9
+	Version = 10
 	// Oldest is the lowest version that it accepts.
 	Oldest = 9
+	// KeepsTypes is the first version that takes the Go types of untyped values: plain messages, arguments and results.
+	KeepsTypes = 10
 )
 
 type pretended int

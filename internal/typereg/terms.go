@@ -12,6 +12,8 @@ type TermCodec struct {
 	StructName func(t any) string
 	// Into stores v in what into points to, as if it had been sent. env is the receiving node.
 	Into func(v, into, env any) error
+	// Copy is Into for a value that is sent to a Go node: the values in interfaces keep their types.
+	Copy func(v, into, env any) error
 	// Strictly is Into, except that a key which is not a field of its struct is an error.
 	Strictly func(v, into, env any) error
 	// Text prints a term for an error message.

@@ -8,9 +8,10 @@ import "strings"
 var betweenGoNodes = strings.ReplaceAll(`
 ## Between Go nodes
 
-The tables above show what an Erlang node receives. Between Banyan nodes, typed
-messages also have [hints](protocol.md#hints). These are registered calls and casts, their replies, casts that follow a
-placed process to another node, and the messages of typed ~pubsub~ topics. Their values arrive as a local call delivers them:
+The tables above show what an Erlang node receives. Between Banyan nodes, values also have [hints](protocol.md#hints), and
+arrive as a local call delivers them. That holds for calls, casts and their replies, plain messages, ~Ask~ and ~Tell~, the
+arguments of a spawn, the arguments and results of ~rpc~, events, the messages of ~pubsub~ and presence metadata. A plain
+message, or an argument of type ~any~, is a value in an interface:
 
 | Value | Arrives as |
 | --- | --- |
@@ -27,15 +28,14 @@ placed process to another node, and the messages of typed ~pubsub~ topics. Their
 
 Complex numbers cannot be sent. Two pointers to one value arrive as two values.
 
-A plain message follows the tables above: a string arrives as a ~[]byte~, and an error as an ~etf.Tuple~. Plain messages are
-those of ~Send~, ~SendName~ and ~SendAlias~, and the events of an ~event.Manager[any]~. If the message itself is a struct that is
-registered with a ~__struct__~ name, it arrives as that struct, and its fields have hints. One that is registered as a record, such as ~"ping"~,
-arrives as a tuple, which ~ReceiveOf~, ~OfType~ and ~When~ convert. The sender logs each type that changes, once.
+The arguments of a spawn, ~rpc~ and ~pubsub~ refuse a value that has no term, such as a NaN.
 
-These have no hints either: the contents of ~etf.Tuple~, ~etf.List~ and ~etf.Map~; the result of ~MarshalTerm~; ~Ask~, ~Tell~
-and their replies; the replies of ~TermCall~ and ~Request.Reply~; the arguments and results of ~rpc~; the arguments of a remote
-spawn; exit reasons; ~pubsub.Topics[any]~ and presence metadata; and ~etf.Marshal~, which ~db~ uses. When a registered call
-answers an ~Ask~, an ~omitempty~, ~nil~ or ~undefined~ tag in the reply drops only the exact zero value, not an empty slice or map.
+These are Erlang terms on every node, and follow the tables above: the contents of ~etf.Tuple~, ~etf.List~ and ~etf.Map~, and
+the result of ~MarshalTerm~. A string in a tuple arrives on another node as a ~[]byte~, so use a struct between Go processes.
+
+An Erlang node sends only terms. If a struct is registered as a record, such as ~"ping"~, ~ReceiveOf~, ~OfType~ and ~When~
+convert its tuple. A Banyan node of [protocol version](protocol.md) 9 sends and receives plain messages, arguments and results
+as terms, too.
 
 ## Structs with marshalers
 
