@@ -168,7 +168,8 @@ func (e *TermError) Error() string {
 func (e *TermError) Is(target error) bool { return typereg.MatchError(e.class, target) }
 
 // RemoteError is an error of another Go node, or a stored one, whose type is not registered. It has the text of the
-// original. A reply also keeps what place.Classify says of it, and the sentinels in its chain: see [RemoteError.Is].
+// original. Between Go nodes it also keeps the sentinels in its chain: see [RemoteError.Is]. A reply keeps what
+// place.Classify says of it.
 type RemoteError struct {
 	Text string
 
@@ -178,7 +179,7 @@ type RemoteError struct {
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }
 
-// Is reports whether the original error of a reply, a job or a workflow step has matched target. An unregistered result
+// Is reports whether the original error has matched target. An unregistered result
 // of [errors.New] matches by its exact text. A text never matches a sentinel of Banyan or of the standard library.
 func (e *RemoteError) Is(target error) bool { return typereg.MatchError(e.class, target) }
 

@@ -120,7 +120,7 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 			err = e.body(s)
 		}
 	case control.Reason, control.Within:
-		err = e.enc.Term(reasonTerm(s.Reason))
+		err = e.enc.Term(e.reason(s.Reason))
 		if err != nil { // a term that cannot travel must not keep the end of a process from being told
 			err = e.enc.Term(goError(s.Reason))
 		}

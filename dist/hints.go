@@ -51,6 +51,38 @@ func (e *encoder) args(args []any) error {
 	return e.enc.Term(packed)
 }
 
+// leavesAtom begins {Atom, Class, Reason}, an exit reason for a peer that keeps types. See errclass.OfReason.
+const leavesAtom banyan.Atom = "$banyan_reason"
+
+// reason returns the term of an exit reason, with the sentinels that the term does not name.
+func (e *encoder) reason(err error) any {
+	t := reasonTerm(err)
+	if _, isTerm := err.(*banyan.TermError); !e.keepsTypes || isTerm && !hasClass(err) { // spares each answer of rpc
+		return t
+	}
+	if class := errclass.OfReason(err); class != nil {
+		return etf.Tuple{leavesAtom, class, t}
+	}
+	return t
+}
+
+func hasClass(err error) bool {
+	class, _ := errclass.Get(err)
+	return class != ""
+}
+
+// reason is the inverse of encoder.reason.
+func (r *receiver) reason(t any) error {
+	wrapper, _ := t.(etf.Tuple)
+	if len(wrapper) != 3 || wrapper[0] != any(leavesAtom) || !r.l.friend.Load() {
+		return termReason(t)
+	}
+	class, _ := wrapper[1].([]byte)
+	reason := termReason(wrapper[2])
+	errclass.SetLeaves(reason, class)
+	return reason
+}
+
 // hintClass adds the class of the error that is written next.
 func (e *encoder) hintClass(err error) {
 	if !e.takesHints {
@@ -67,7 +99,11 @@ func (r *receiver) classified(err error, at int) error {
 		return err
 	}
 	if class, ok := r.hints.Take(at, hint.ErrorClass); ok {
-		errclass.Set(err, class)
+		if _, remote := errclass.Get(err); remote {
+			errclass.Set(err, class)
+		} else {
+			errclass.SetLeaves(err, class)
+		}
 	}
 	return err
 }

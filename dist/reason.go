@@ -30,7 +30,9 @@ import (
 //	any other error                   {go_error, <<"text">>}
 
 // Errors in the fields of messages travel in the same way.
-func init() { typereg.SetErrors(typereg.ErrorForm{Term: reasonTerm, Error: termReason}) }
+func init() {
+	typereg.SetErrors(typereg.ErrorForm{Term: reasonTerm, Error: termReason, Leaves: errclass.OfReason, SetLeaves: errclass.SetLeaves})
+}
 
 // ReasonTerm returns the term that an exit reason or an error travels as.
 func ReasonTerm(err error) any { return reasonTerm(err) }

@@ -150,7 +150,7 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 		case n != 0:
 			return fmt.Errorf("%w: %d bytes behind a message", frame.ErrProtocol, n)
 		case m.HasReason:
-			s.Reason = termReason(m.Reason)
+			s.Reason = r.reason(m.Reason)
 		}
 	} else if deliver, err := r.payload(m); err != nil {
 		r.unreadable(m, err)
@@ -175,7 +175,7 @@ func (r *receiver) payload(m *control.Message) (deliver bool, err error) {
 	case control.Reason:
 		var t any
 		if t, err = d.Term(); err == nil {
-			s.Reason, deliver = termReason(t), true
+			s.Reason, deliver = r.reason(t), true
 		}
 	case control.Args:
 		deliver, err = r.args(m)

@@ -113,6 +113,27 @@ func isExactlyZero(v reflect.Value) bool {
 	return v.IsZero()
 }
 
+// hintLeaves adds the sentinels that errors.Is finds in the error that is written next.
+func (e *Encoder) hintLeaves(err error) {
+	if e.hints == nil || e.private != nil || errorForm().Leaves == nil {
+		return
+	}
+	if class := errorForm().Leaves(err); class != nil {
+		e.hints.AddErrorClass(len(e.buf), class)
+	}
+}
+
+// withLeaves gives err the sentinels that came with the term at an offset.
+func (d *Decoder) withLeaves(at int, err error) error {
+	if d.hints == nil || errorForm().SetLeaves == nil {
+		return err
+	}
+	if class, ok := d.hints.Take(at, hint.ErrorClass); ok {
+		errorForm().SetLeaves(err, class)
+	}
+	return err
+}
+
 // goFloat writes a float of a Go type. With hints it may be NaN or infinite.
 func (e *Encoder) goFloat(f float64) error {
 	if e.hints == nil || e.hints.TermsOnly || !math.IsNaN(f) && !math.IsInf(f, 0) {
@@ -230,6 +251,7 @@ func (e *Encoder) dynamic(v any) error {
 	}
 	if _, ok := v.(error); ok && travelsAsError(reflect.TypeOf(v)) {
 		e.hints.AddType(len(e.buf), errorDescriptor)
+		e.hintLeaves(v.(error))
 		return e.nested(v)
 	}
 	pl, err := planOf(v)

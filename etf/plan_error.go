@@ -25,6 +25,7 @@ func (e *Encoder) error(err error) error {
 	if v := reflect.ValueOf(err); err == nil || v.Kind() == reflect.Pointer && v.IsNil() { // its Error method need not bear that
 		return e.atom("nil")
 	}
+	e.hintLeaves(err)
 	e.Tuple(2)
 	if err := e.atom("error"); err != nil {
 		return err
@@ -80,7 +81,7 @@ func decError(d *Decoder, p unsafe.Pointer) error {
 	reason, err := d.term()
 	d.resolve = was
 	if err == nil {
-		*(*error)(p) = errorOf(reason)
+		*(*error)(p) = d.withLeaves(start, errorOf(reason))
 	}
 	return err
 }

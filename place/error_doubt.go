@@ -40,7 +40,7 @@ func doubtOf(err error, passedOn bool) (doubt failure.Doubt, maybe bool) {
 	if err == nil || !passedOn && isUndeliveredCall(err) {
 		return failure.NoDoubt, false
 	}
-	if class, _ := errclass.Get(err); class != "" {
+	if errclass.HasVerdict(err) {
 		doubt = remoteVerdict(err).Doubt
 		return doubt, doubt != failure.NoDoubt
 	}

@@ -142,17 +142,17 @@ func badRPC(t any) error {
 		return nil
 	}
 	exit, ok := q[1].(etf.Tuple)
-	if !ok || len(exit) != 2 || exit[0] != exitMark {
+	if !ok || len(exit) < 2 || len(exit) > 3 || exit[0] != exitMark {
 		return systemError(q[1])
 	}
 	if e, ok := exit[1].(etf.Tuple); ok && len(e) == 2 {
 		if stack, ok := e[1].(etf.List); ok && len(stack) > 0 {
 			if entry, ok := stack[0].(etf.Tuple); ok && len(entry) == 4 {
-				return &Error{Class: ClassError, Reason: e[0], Stack: stack}
+				return &Error{Class: ClassError, Reason: e[0], Stack: stack, leaves: leavesAt(exit, 2)}
 			}
 		}
 	}
-	return &Error{Class: ClassExit, Reason: exit[1]}
+	return &Error{Class: ClassExit, Reason: exit[1], leaves: leavesAt(exit, 2)}
 }
 
 // isolatedArgs makes the arguments ready to be sent. Another node gets copies by nature; this one must be given some.

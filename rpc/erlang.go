@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // ErlangOption changes what RegisterErlang registers.
@@ -101,7 +102,7 @@ func (e *erlang) nodeFunctions() []Function {
 			if err != nil {
 				o := failed(f.key, req.Args, err)
 				stack, _ := o.stack.(etf.List)
-				return nil, &Error{Class: o.class, Reason: o.value, Stack: stack}
+				return nil, &Error{Class: o.class, Reason: o.value, Stack: stack, leaves: errclass.OfReason(err)}
 			}
 			return v, nil
 		}),

@@ -35,7 +35,8 @@ const (
 
 // Error is an exception of a function that was called: it ran, or at least began. errors.As and errors.Is see through it to
 // what the reason means in Go: *banyan.UndefinedError for undef, *banyan.PanicError for a panic, an error that was
-// registered by banyan.RegisterError, and so on. They never find ErrSystemLimit or ErrNoServer, which say that the
+// registered by banyan.RegisterError, the sentinels that a Go function has returned, and so on.
+// They never find ErrSystemLimit or ErrNoServer, which say that the
 // function did not run.
 type Error struct {
 	// Class is throw, exit or error.
@@ -46,6 +47,8 @@ type Error struct {
 	Stack etf.List
 	// Signal says that the process which ran the function was ended by an exit signal, with this reason.
 	Signal bool
+
+	leaves []byte // see errclass.OfReason
 }
 
 // Error gives class and reason, and the first line of the stack with its explanation, if there is one.
@@ -106,6 +109,7 @@ func (e *Error) Unwrap() error {
 		return nil
 	}
 	errclass.Set(reason, classIn(e.Stack))
+	errclass.SetLeaves(reason, e.leaves)
 	return banyan.Nested(reason)
 }
 
@@ -138,7 +142,7 @@ func resultOf(res banyan.Reference, reason error) (any, error) {
 	}
 	var term *banyan.TermError
 	if !errors.As(reason, &term) {
-		return nil, &Error{Class: ClassExit, Reason: dist.ReasonTerm(reason), Signal: true}
+		return nil, &Error{Class: ClassExit, Reason: dist.ReasonTerm(reason), Signal: true, leaves: errclass.OfReason(reason)}
 	}
 	t, ok := term.Term.(etf.Tuple)
 	if !ok || len(t) < 3 || t[0] != res {
@@ -150,14 +154,14 @@ func resultOf(res banyan.Reference, reason error) (any, error) {
 	switch {
 	case t[1] == returnAtom:
 		return t[2], nil
-	case t[1] == errorAtom && len(t) == 4:
+	case t[1] == errorAtom && len(t) >= 4:
 		stack, _ := t[3].(etf.List)
-		return nil, &Error{Class: ClassError, Reason: t[2], Stack: stack}
+		return nil, &Error{Class: ClassError, Reason: t[2], Stack: stack, leaves: leavesAt(t, 4)}
 	case t[1] == errorAtom:
 		return nil, systemError(t[2])
 	case t[1] == etf.Atom(ClassThrow), t[1] == etf.Atom(ClassExit):
 		class, _ := t[1].(etf.Atom)
-		return nil, &Error{Class: Class(class), Reason: t[2]}
+		return nil, &Error{Class: Class(class), Reason: t[2], leaves: leavesAt(t, 3)}
 	}
 	return nil, &Error{Class: ClassExit, Reason: term.Term, Signal: true}
 }

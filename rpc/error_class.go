@@ -40,3 +40,12 @@ func classIn(stack etf.List) []byte {
 	}
 	return nil
 }
+
+// leavesAt returns the sentinels that a Banyan node has appended to the tuple of an exception, or nil.
+func leavesAt(t etf.Tuple, i int) []byte {
+	if i >= len(t) {
+		return nil
+	}
+	leaves, _ := t[i].([]byte)
+	return leaves
+}

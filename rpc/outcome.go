@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // Throw is an error that reaches the caller as Erlang's throw(Value): rpc:call gives the value itself.
@@ -50,10 +51,11 @@ func misfit(argument int, want string, got any, err error) error {
 
 // outcome is how a function ended, in Erlang's words.
 type outcome struct {
-	class  Class // "" if it returned
-	value  any   // what it returned or threw, or the reason
-	stack  any   // of an error
-	system bool  // the reason is one of erpc itself: {erpc, R}
+	class  Class  // "" if it returned
+	value  any    // what it returned or threw, or the reason
+	stack  any    // of an error
+	system bool   // the reason is one of erpc itself: {erpc, R}
+	leaves []byte // of the error, for a caller that takes them: see errclass.OfReason
 }
 
 const (
@@ -91,6 +93,9 @@ func (c *call) outcomeOf(v any, err error) outcome {
 		return failed(k, args, fmt.Errorf("the result of %v cannot be sent: %w", k, err))
 	}
 	o := failed(k, args, err)
+	if c.packs && o.class != ClassThrow {
+		o.leaves = errclass.OfReason(err)
+	}
 	t, bad := isolated(o.value)
 	if bad != nil {
 		return failed(k, args, errors.New(err.Error()))
@@ -174,6 +179,9 @@ func (o outcome) answer(res any) error {
 	case o.class == ClassError:
 		t = append(t, o.stack)
 	}
+	if o.leaves != nil {
+		t = append(t, o.leaves)
+	}
 	return &banyan.TermError{Term: t, Answer: true}
 }
 
@@ -204,8 +212,13 @@ func (o outcome) reply() any {
 		return o.value
 	case o.system:
 		return etf.Tuple{badrpcAtom, o.value}
-	case o.class == ClassExit:
-		return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, o.value}}
 	}
-	return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, etf.Tuple{o.value, o.stack}}}
+	reason := o.value
+	if o.class != ClassExit {
+		reason = etf.Tuple{o.value, o.stack}
+	}
+	if o.leaves != nil {
+		return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, reason, o.leaves}}
+	}
+	return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, reason}}
 }

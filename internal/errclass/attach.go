@@ -3,6 +3,8 @@
 package errclass
 
 import (
+	"strings"
+
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
 )
@@ -47,4 +49,10 @@ func Get(err error) (class string, remote bool) {
 		return *f, true
 	}
 	return "", false
+}
+
+// HasVerdict reports whether err itself has come with a verdict. An exit reason has only leaves.
+func HasVerdict(err error) bool {
+	class, _ := Get(err)
+	return class != "" && !strings.HasPrefix(class, noVerdict)
 }

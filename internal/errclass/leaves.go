@@ -3,6 +3,7 @@
 package errclass
 
 import (
+	"cmp"
 	"context"
 	"database/sql"
 	"database/sql/driver"
@@ -266,3 +267,41 @@ type alsoError struct {
 func (e *alsoError) Unwrap() error { return e.error }
 
 func (e *alsoError) Is(target error) bool { return e.leaves.match(target) }
+
+// noVerdict is a class that failure.Decode refuses, to which leaves can be appended.
+const noVerdict = "\xff\x00\x00\x00\x00\x00"
+
+// OfReason returns the class of an error that is not the outcome of a request, such as an exit reason or a field of a
+// message. It has only the leaves: a verdict on a reason would be taken for one on each call that the exit has failed.
+// It is nil if the term of err says everything.
+func OfReason(err error) []byte {
+	if err == nil || err == banyan.ErrNormal { // most exits
+		return nil
+	}
+	var class []byte
+	_ = guard.Call(func() { class = WithLeaves([]byte(noVerdict), err) }) // a method of err may panic
+	if len(class) == len(noVerdict) {
+		return nil
+	}
+	return class
+}
+
+// SetLeaves attaches the leaves of a class, without its verdict, to a reason that has just been decoded. They go to
+// the innermost reason of a shutdown or of a process that has died.
+func SetLeaves(reason error, class []byte) {
+	leaves, _ := split(string(class))
+	if leaves == "" {
+		return
+	}
+	for {
+		if inner, ok := banyan.ShutdownReason(reason); ok {
+			reason = inner
+		} else if died, ok := reason.(*banyan.ProcessError); ok {
+			reason = died.Reason
+		} else {
+			verdict, _ := Get(reason)
+			Set(reason, leaves.after([]byte(cmp.Or(verdict, noVerdict))))
+			return
+		}
+	}
+}

@@ -23,7 +23,7 @@ const (
 	Time     Code = 16 // see Writer.AddTime
 	Duration Code = 17 // nanoseconds, as a varint
 	Type     Code = 18 // the descriptor of the dynamic type of an interface
-	// ErrorClass is on the error of a reply: see package errclass.
+	// ErrorClass is on an error: see package errclass.
 	ErrorClass Code = 19
 	// Fields is on the result of a marshaler: see Writer.AddFields.
 	Fields Code = 20

@@ -8,6 +8,11 @@ import "sync/atomic"
 type ErrorForm struct {
 	Term  func(error) any        // the generic term of an error, not nil
 	Error func(reason any) error // its inverse; never nil
+
+	// Leaves encodes the sentinels that the term of an error does not name, or returns nil. SetLeaves is its inverse.
+	// Both may be nil.
+	Leaves    func(error) []byte
+	SetLeaves func(error, []byte)
 }
 
 var errorForm atomic.Pointer[ErrorForm]
