@@ -6,12 +6,12 @@ import (
 	"context"
 	"log/slog"
 	"reflect"
-	"slices"
 	"strings"
 	"time"
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Carry declares that the context value stored under key is propagated with messages. Call it at startup on every
@@ -96,13 +96,7 @@ func carriedBy(ctx context.Context, rec *record) (carry.Set, error) {
 }
 
 // isOwnMessage reports whether a type belongs to one of Banyan's own packages.
-func isOwnMessage(t reflect.Type) bool {
-	if t.Kind() == reflect.Pointer {
-		t = t.Elem()
-	}
-	isProgram := func(dir string) bool { return strings.HasPrefix(t.PkgPath(), ownPath+dir) }
-	return isOwn(t) && !slices.ContainsFunc([]string{"/bench", "/contrib/", "/internal/test/"}, isProgram)
-}
+func isOwnMessage(t reflect.Type) bool { return typereg.IsOwnMessage(t) }
 
 // observes reports whether the handling of a message is observed. Ask and Tell are Banyan's own types, and serve its
 // own servers as well as the program's.

@@ -127,6 +127,7 @@ func (r *receiver) assembled(m *frame.Message) error {
 func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	d, m := &r.dec, &r.msg
 	d.Reset(data, atoms, r.l.t.cfg.Limits)
+	friend.Of[etf.Encoder]().FromGo(d, r.l.friend.Load())
 	if err := r.version(); err != nil {
 		return err
 	}

@@ -41,6 +41,10 @@ type Decoder struct {
 
 	strict bool // a struct refuses keys that it does not have
 
+	// fromGo says that a Go node has written the input: see renames.go.
+	fromGo      bool
+	differences *differences
+
 	hints *hint.Reader // see hint.go
 	// nesting is how many Fields hints are around the input: see hint_fields.go.
 	nesting int
@@ -63,6 +67,7 @@ func (d *Decoder) Reset(data []byte, atoms []Atom, lim Limits) {
 	d.data, d.pos, d.atoms, d.lim = data, 0, atoms, lim.withDefaults()
 	d.depth, d.keyDepth, d.elems, d.owed, d.resolve, d.markRoom = 0, 0, 0, 0, false, 0
 	d.strict, d.hints = false, nil
+	d.fromGo, d.differences = false, nil
 	d.found.reset()
 }
 

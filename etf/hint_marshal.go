@@ -65,7 +65,7 @@ func (internals) UnmarshalExact(data, exact []byte, p, env any) error {
 	}
 	d := Decoder{Env: env}
 	d.Reset(data, nil, DefaultLimits())
-	d.hints = hints
+	d.hints, d.fromGo = hints, true
 	if err := d.Version(); err != nil {
 		return err
 	}
@@ -76,6 +76,6 @@ func (internals) UnmarshalExact(data, exact []byte, p, env any) error {
 func (internals) Defer(d *Decoder) hint.Deferred {
 	later := &Decoder{Env: d.Env}
 	later.Reset(slices.Clone(d.Rest()), slices.Clone(d.atoms), d.lim)
-	later.hints = d.hints.Clone(d.pos)
+	later.hints, later.fromGo = d.hints.Clone(d.pos), d.fromGo
 	return later.Into
 }

@@ -67,6 +67,7 @@ func unmarshalPacked(data []byte, into, env any) error {
 	d := &f.dec
 	d.Reset(term, nil, Limits{MaxElems: len(data)})
 	d.Env, d.hints, d.nesting = env, &f.hints, 0
+	d.fromGo = true
 	err := d.Into(into)
 	if err == nil {
 		err = d.end()

@@ -14,7 +14,7 @@ import (
 )
 
 // keywordPlan is a struct that travels as a keyword list, [{key, F1}, ...].
-type keywordPlan struct{ fields []fieldPlan }
+type keywordPlan struct{ keyed }
 
 func (s *keywordPlan) enc(e *Encoder, p unsafe.Pointer) error {
 	if err := e.enter(); err != nil {
@@ -50,7 +50,10 @@ func (s *keywordPlan) dec(d *Decoder, p unsafe.Pointer) error {
 		if i < 0 && d.strict {
 			return d.fail(d.pos, "unknown key %.80s: the keys are %s", key, keysOf(s.fields))
 		}
-		if i < 0 || seen[i] {
+		if i < 0 {
+			return d.skipUnknown(&s.keyed, key)
+		}
+		if seen[i] {
 			return d.Skip()
 		}
 		seen[i], expect = true, i+1
@@ -66,6 +69,9 @@ func (s *keywordPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	for i := range s.fields {
 		if !seen[i] {
 			if err := s.fields[i].missing(d, start, p); err != nil {
+				return err
+			}
+			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen); err != nil {
 				return err
 			}
 		}

@@ -10,10 +10,10 @@ import (
 
 // mapPlan is a struct that travels as a map, with '__struct__' or without.
 type mapPlan struct {
-	name   Atom
-	names  int // 1 with '__struct__', else 0
-	fields []fieldPlan
-	omits  bool // whether any field may be left out
+	name  Atom
+	names int // 1 with '__struct__', else 0
+	keyed
+	omits bool // whether any field may be left out
 }
 
 func (s *mapPlan) enc(e *Encoder, p unsafe.Pointer) error {
@@ -92,7 +92,7 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			} else if d.strict && !strings.HasPrefix(key, "__") { // such as Ecto's __meta__
 				err = d.fail(pos, "unknown key %.80s: the keys are %s", key, keysOf(s.fields))
 			} else {
-				err = d.Skip()
+				err = d.skipUnknown(&s.keyed, key)
 			}
 			if err != nil {
 				return err
@@ -115,6 +115,9 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	for i := range s.fields {
 		if !seen[i] {
 			if err := s.fields[i].missing(d, start, p); err != nil {
+				return err
+			}
+			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen); err != nil {
 				return err
 			}
 		}

@@ -3,6 +3,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -78,6 +79,8 @@ func encode[T any](what string, v T, limit int) ([]byte, error) {
 type payload struct {
 	data  []byte // the term that every release reads
 	exact []byte // see MarshalExact in package etf
+	// foreign says that an Elixir node has published it, whose maps may have any keys.
+	foreign bool
 }
 
 func (p payload) size() int { return len(p.data) + len(p.exact) }
@@ -109,6 +112,15 @@ func encodeMeta[M any](e *entry, meta M) (err error) {
 // decode returns a value that shares no memory with p. A banyan.Ref in it is bound to node.
 func decode[T any](node *banyan.Node, p payload) (T, error) {
 	var v, zero T
+	if p.foreign {
+		var d etf.Decoder
+		d.Env = node
+		d.Reset(p.data, nil, etf.DefaultLimits())
+		if err := cmp.Or(d.Version(), d.Into(&v)); err != nil {
+			return zero, fmt.Errorf("decode as %v: %w", reflect.TypeFor[T](), err)
+		}
+		return v, nil
+	}
 	if len(p.exact) > 0 {
 		if friend.Of[etf.Encoder]().UnmarshalExact(p.data, p.exact, &v, node) == nil {
 			return v, nil

@@ -215,7 +215,7 @@ func (br *bridge) receive(k key, message any) {
 		data = nil // a gap, which subscribers are told of
 		logqueue.Of(b.node).Warn("Phoenix.PubSub message dropped", "topic", k.Topic, "error", err)
 	}
-	t.append(payload{data: data})
+	t.append(payload{data: data, foreign: true})
 }
 
 // broadcast is a published message on its way to Go and Elixir nodes.

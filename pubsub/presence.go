@@ -137,7 +137,7 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 	var first error
 	list := make([]Member[M], len(v.members))
 	for i, m := range v.members {
-		meta, err := decode[M](v.node, payload{m.Meta, m.Exact})
+		meta, err := decode[M](v.node, payload{data: m.Meta, exact: m.Exact})
 		if err != nil && first == nil {
 			first = v.key.wrap("list", fmt.Errorf("metadata of member %q on %s: %w", m.Member, m.node, err))
 		}

@@ -149,7 +149,7 @@ type message struct {
 	Exact []byte `etf:",omitempty"` // set if the value needs hints
 }
 
-func (m message) payload() payload { return payload{m.Data, m.Exact} }
+func (m message) payload() payload { return payload{data: m.Data, exact: m.Exact} }
 
 func (m message) size() int {
 	return itemOverhead + len(m.Key.Family) + len(m.Key.Topic) + m.payload().size()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
+	rule "github.com/banyan-go/banyan/internal/renamed"
 )
 
 // A message is a stored reply, post, job or reminder. Unlike a state it is read once and not written back, and most
@@ -185,20 +186,18 @@ func isZeroItem(item []byte) bool {
 	return string(item) == "\xfa\x00\x00\x00\x00"
 }
 
-// maxMove is how many levels of nesting a field is followed through.
-const maxMove = 4
-
 // resembles applies the rules of checker.renames to stored data.
 func (s stray) resembles(m missing) bool {
-	if strings.EqualFold(s.name, m.field.name) || holdsKey(s.item, m.field.name, maxMove) ||
-		m.field.plan.holdsField(s.name, maxMove) {
-		return true
-	}
 	was, now := familyOfItem(s.item), family(m.field.plan.pointee().class)
-	scalar := func(c class) bool { return c == classFloat || c == classString }
-	return s.in == m.in && (m.field.plan.fits(was) || similarNames(s.name, m.field.name) ||
-		was == classOpaque && scalar(now) || now == classOpaque && scalar(was) ||
-		was == classList && now == classMap || was == classMap && now == classList)
+	return rule.Pair{
+		Unknown: s.name, Missing: m.field.name, Was: ruleFamilies[was], Now: ruleFamilies[now],
+		SameStruct: s.in == m.in, Fits: m.field.plan.fits(was),
+		Nested: holdsKey(s.item, m.field.name, rule.MaxMove) || m.field.plan.holdsField(s.name, rule.MaxMove),
+	}.Likely()
+}
+
+var ruleFamilies = map[class]rule.Family{
+	classFloat: rule.Scalar, classString: rule.Scalar, classOpaque: rule.Opaque, classList: rule.List, classMap: rule.Map,
 }
 
 // holdsKey reports whether item is a struct that has a field of this name, or holds such a struct.

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	rule "github.com/banyan-go/banyan/internal/renamed"
 )
 
 // difference is a field that only one of two builds has.
@@ -94,10 +96,7 @@ func (s Schema) renameAdvice(r, a difference) string {
 		etfFields.FieldKey(r.name))
 }
 
-func similarNames(a, b string) bool {
-	a, b = strings.ToLower(a), strings.ToLower(b)
-	return a == b || min(len(a), len(b)) >= 3 && (strings.Contains(a, b) || strings.Contains(b, a))
-}
+func similarNames(a, b string) bool { return rule.SimilarNames(a, b) }
 
 // alike reports whether a shape and a plan could be meant for the same data.
 func (s Schema) alike(i int, p *plan, depth int) bool {
