@@ -16,7 +16,6 @@ package pubsub
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -56,6 +55,7 @@ type broker struct {
 	topics   map[key]*topic    // those with local subscribers
 	rosters  map[key]*roster   // those with members on any node, or local watchers
 	peers    map[banyan.Atom]*peer
+	absences absences
 	progress signal // a peer has acknowledged a batch, sent one, or was dropped
 }
 
@@ -189,11 +189,14 @@ func (b *broker) Info(self *banyan.Self, m any) error {
 	case banyan.NodeUp:
 		b.peerOf(self, m.Node)
 	case banyan.NodeDown:
+		b.absences.disconnected(m.Node)
 		b.replacePeer(self, m.Node)
 	case banyan.Down:
 		delete(b.monitored, m.PID)
-		if p := b.peers[m.PID.Node]; p != nil && p.pid == m.PID && !errors.Is(m.Reason, banyan.ErrNoConnection) {
-			b.replacePeer(self, p.node)
+		b.brokerDown(self, m)
+	case overdue:
+		if !b.monitored[m.Broker] {
+			b.removePublishers(func(pid banyan.PID) bool { return pid == m.Broker }, true)
 		}
 	}
 	return nil

@@ -7,12 +7,16 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/banyan-go/banyan"
 )
 
 // topic is the log of the messages that a local subscriber has yet to read. All subscribers share it, so a message is
 // stored once however many there are.
 type topic struct {
 	entry *entry
+	// publishers are the other brokers that have sent messages. broker.mu guards it.
+	publishers []banyan.PID
 
 	mu      sync.Mutex
 	cursors []*cursor
@@ -149,7 +153,8 @@ func (c *cursor) poll() (_ *record, wait bool, _ error) {
 	}
 	r := t.log[c.next-t.first]
 	if r.data == nil {
-		return nil, false, fmt.Errorf("%w: this node did not keep up with a publishing node; subscribe again", ErrLagged)
+		return nil, false, fmt.Errorf("%w: this node was too slow for a publishing node, or lost its connection to it; "+
+			"subscribe again", ErrLagged)
 	}
 	r.unread--
 	c.next++

@@ -52,8 +52,12 @@
 //
 // # When a node fails
 //
-// Messages between two nodes are lost without an error while the nodes are not connected, and so are those in transit
-// when the connection closes. Subscriptions stay open, and receive again after the nodes reconnect.
+// Messages between two nodes are lost while the nodes are not connected, and so are those in transit when the
+// connection closes. When the nodes reconnect, the subscriptions of the topics concerned fail with [ErrLagged], before
+// any later message. The others stay open.
+//
+// A node that has crashed cannot say what was lost. If a node restarts or stays away for 30 seconds, without having
+// stopped gracefully, the topics on which messages have arrived from it fail with ErrLagged.
 //
 // The members of a node are removed when the connection to it closes, and return when it reconnects. Package cluster,
 // which every service runs, closes the connection to a node that is powered off, paused or cut off within a few

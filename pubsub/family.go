@@ -16,7 +16,8 @@ import (
 
 var (
 	// ErrLagged is the last value of a subscription that has missed messages because the subscriber, or its node, fell
-	// too far behind. Subscribe again, and then reload the state that the messages describe.
+	// too far behind, or may have missed some because a publishing node was disconnected.
+	// Subscribe again, and then reload the state that the messages describe.
 	ErrLagged = errors.New("subscriber fell behind and missed messages")
 	// ErrLimit is returned for a request that exceeds one of the limits in the package documentation.
 	ErrLimit = errors.New("limit exceeded")

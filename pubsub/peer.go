@@ -12,7 +12,7 @@ package pubsub
 //     peer subscribes to. This is why the first Publish on a node is not lost.
 //  4. If a batch may have been lost, the sender begins a new stream, and reports the topics of its messages as lost.
 //  5. A peer is dropped with its entries when its connection closes, or if its node runs no broker. A broker that
-//     starts later introduces itself.
+//     starts later introduces itself. partition.go reports what it has missed meanwhile.
 
 import (
 	"context"
@@ -58,6 +58,7 @@ type batch struct {
 	Stream  uint64
 	First   bool `etf:",omitempty"` // begins the stream
 	Resend  bool `etf:",omitempty"` // asks the receiver to begin a new stream too
+	Parted  bool `etf:",omitempty"` // with First: the sender has lost an earlier connection to this node
 	More    bool `etf:",omitempty"` // further entries did not fit
 	LostAll bool `etf:",omitempty"` // Lost would be too long
 
@@ -72,6 +73,8 @@ type peer struct {
 	node    banyan.Atom
 	created time.Time
 	cancel  context.CancelFunc // stops the sender
+	parted  bool               // see batch.Parted
+	earlier int                // how many of absences.order were published to before it was created
 
 	// Outgoing.
 	ready      signal
@@ -85,6 +88,7 @@ type peer struct {
 	lost       map[key]bool
 	lostAll    bool
 	inFlight   map[uint64]bool // the IDs of the entries in the batch in flight; nil if there is no such batch
+	sending    *batch          // the batch in flight, or nil
 	sentAt     time.Time       // of the oldest attempt since the last acknowledgement; zero if there is none
 
 	// Incoming.
@@ -113,7 +117,7 @@ func (b *broker) peerOf(self *banyan.Self, node banyan.Atom) *peer {
 		return p
 	}
 	ctx, cancel := context.WithCancel(self.Context())
-	p := &peer{node: node, created: time.Now(), cancel: cancel,
+	p := &peer{node: node, created: time.Now(), cancel: cancel, parted: b.absences.parted[node], earlier: len(b.absences.order),
 		lost: map[key]bool{}, entries: map[uint64]*entry{}, topics: map[key]int{}}
 	b.peers[node] = p
 	b.restartStream(p)
@@ -138,6 +142,7 @@ func (b *broker) replacePeer(self *banyan.Self, node banyan.Atom) {
 // dropPeer runs with mu held.
 func (b *broker) dropPeer(p *peer) {
 	p.cancel()
+	b.absences.leave(p)
 	for id := range p.entries {
 		b.removeEntry(p, id)
 	}
@@ -195,6 +200,9 @@ func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 	for ctx.Err() == nil {
 		b.mu.Lock()
 		m, ok := p.nextBatch(from)
+		if ok {
+			p.sending = &m
+		}
 		pid, ready := p.pid, p.ready.wait()
 		b.mu.Unlock()
 		if !ok {
@@ -222,6 +230,7 @@ func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 			p.markBatchLost(m)
 			b.restartStream(p)
 		}
+		p.sending = nil
 		b.mu.Unlock()
 		if accepted {
 			backoff = minBackoff
@@ -247,11 +256,12 @@ func (p *peer) markBatchLost(m batch) {
 
 // nextBatch takes what is waiting, up to the size of a batch, and reports whether there was anything.
 func (p *peer) nextBatch(from banyan.PID) (batch, bool) {
-	hasMessages := p.synced && (len(p.queue) > 0 || len(p.lost) > 0)
+	hasMessages := p.synced && (len(p.queue) > 0 || len(p.lost) > 0 || p.lostAll)
 	if !p.first && len(p.adds) == 0 && len(p.removes) == 0 && !hasMessages && p.complete {
 		return batch{}, false
 	}
 	m := batch{From: from, Stream: p.stream, First: p.first, Resend: p.first && p.pid.IsZero(), Removes: p.removes}
+	m.Parted = p.first && p.parted
 	p.first, p.removes, p.inFlight = false, nil, map[uint64]bool{}
 	if p.sentAt.IsZero() {
 		p.sentAt = time.Now()
@@ -304,7 +314,12 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 	}
 	switch {
 	case m.First && m.Stream > p.inStream:
+		isNew := p.pid.IsZero()
 		p.pid, p.inStream, p.stale = m.From, m.Stream, map[uint64]bool{}
+		if isNew {
+			b.absences.back(p, m.Parted)
+			b.removePublishers(func(pid banyan.PID) bool { return pid.Node == p.node && pid != p.pid }, true)
+		}
 		for id := range p.entries {
 			p.stale[id] = true
 		}
@@ -326,6 +341,9 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 	for _, msg := range m.Messages {
 		if t := b.topics[msg.Key]; t != nil {
 			t.append(msg.payload())
+			if !slices.Contains(t.publishers, m.From) {
+				t.publishers = append(t.publishers, m.From)
+			}
 		}
 	}
 	return true, nil

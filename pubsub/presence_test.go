@@ -4,6 +4,7 @@ package pubsub_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
@@ -147,12 +148,20 @@ func TestConvergesAfterConnectionResets(t *testing.T) {
 			for i, in := range inboxes {
 				expectMembers(t, w.On(i), strings.Join(want, " "))
 				got, _, err := in.take()
-				if !slices.IsSorted(got) || len(slices.Compact(slices.Clone(got))) != len(got) {
-					t.Fatalf("node %d got messages twice or out of order: %v", i, got)
+				for n, step := range got {
+					if step != n {
+						t.Fatalf("node %d got messages twice, out of order or after a silent gap: %v", i, got)
+					}
 				}
-				if err != nil || !slices.Contains(got, 400) {
-					t.Fatalf("node %d did not recover: %v, error %v", i, got, err)
+				if complete := err == nil && len(got) == 401; !complete && !errors.Is(err, pubsub.ErrLagged) {
+					t.Fatalf("node %d has missed messages: %v, error %v", i, got, err)
 				}
+				inboxes[i] = subscribe(t, w.On(i), numbers, "a")
+			}
+			check(t, numbers.Publish(w.On(0), "a", 401))
+			settle()
+			for _, in := range inboxes {
+				expect(t, in, 401)
 			}
 		})
 	}

@@ -60,6 +60,10 @@ func TestNodeFailures(t *testing.T) {
 		join(t, c.On(3), "x")
 		c.Sim.HealAll()
 		c.Pass(2 * detection)
+		for i := range 5 { // each side has missed a message of the other
+			expectLag(t, inboxes[i])
+			inboxes[i] = subscribe(t, c.On(i), numbers, "a")
+		}
 		verify("a b c d e x", 0, 1, 2, 3, 4)
 		verify("a b c d e x", 3, 0, 1, 2, 4)
 
@@ -78,6 +82,7 @@ func TestNodeFailures(t *testing.T) {
 		check(t, c.Service(5).Cluster.Quiesce(c.On(5)))
 		verify("a b c d e f x", 0, 1, 2, 3, 4, 5)
 		c.Stop(5)
+		c.Pass(time.Minute) // a graceful stop loses nothing, so the subscriptions stay open
 		verify("a b c d e x", 0, 1, 2, 3, 4)
 
 		t.Log("power off")

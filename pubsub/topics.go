@@ -162,6 +162,7 @@ func (m message) Cast(b *broker, _ *banyan.Self) error {
 	if t := b.topics[m.Key]; t != nil {
 		t.append(m.payload())
 	}
+	b.absences.published(m.Key)
 	for _, p := range b.peers {
 		if !p.synced || p.topics[m.Key] > 0 {
 			p.enqueue(m)

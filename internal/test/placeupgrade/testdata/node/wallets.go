@@ -239,15 +239,22 @@ func observe(_ context.Context, s *service.Service) error {
 	if err != nil {
 		return err
 	}
-	go receive(sub, name)
+	go receive(ctx, sub, name)
 	for i := range watchedWallets {
 		go watch(ctx, name, fmt.Sprint("wallet-", i))
 	}
 	return nil
 }
 
-func receive(sub *pubsub.Subscription[News], node string) {
+func receive(ctx context.Context, sub *pubsub.Subscription[News], node string) {
 	for m, err := range sub.All() {
+		if errors.Is(err, pubsub.ErrLagged) { // a publishing node was killed or cut off
+			sub, err = news.Subscribe(ctx, "all")
+			if err == nil {
+				go receive(ctx, sub, node)
+				return
+			}
+		}
 		if err != nil {
 			fmt.Println("subscription closed:", err)
 			return

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pubsub
+
+// A subscriber must learn of the messages that it has missed while two nodes were not connected. Both sides take part:
+//
+//   - The publishing node knows what was missed. While a broker is away, it records the topics that it publishes to,
+//     and reports them as lost when that broker returns, before any later message.
+//   - A broker that starts during a partition does not know who is away. The other side says so when they meet, and
+//     gets the topics that were published to before the connection.
+//   - A broker that does not return reports nothing. So the subscribing node records which brokers have published to
+//     each topic. If one of them is killed, replaced, or away for reconnectWait, the topic may have lost messages.
+//
+// A broker that stops gracefully has flushed its queues, so its exit is no loss.
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+const (
+	reconnectWait = 30 * time.Second
+
+	maxAbsent       = 1024 // brokers; the one that has been away longest is forgotten
+	maxMissedTopics = 4096 // beyond this many, all topics are reported as lost
+)
+
+// absences records what other brokers may have missed. broker.mu guards it.
+type absences struct {
+	clock  uint64                // advances when a broker leaves
+	since  map[banyan.PID]uint64 // the clock at which each absent broker has left
+	missed map[key]uint64        // the clock at the last message of each topic; empty while no broker is away
+	all    uint64                // a broker that has left by this clock has missed topics that are not in missed
+
+	order  map[key]int          // the first maxMissedTopics topics that this broker has published to, numbered from 0
+	parted map[banyan.Atom]bool // nodes that have disconnected, and whose broker has not introduced itself since
+}
+
+// leave records that the broker of p is away, with what it has not acknowledged.
+func (a *absences) leave(p *peer) {
+	if p.pid.IsZero() { // it has not introduced itself, so an earlier absence continues
+		return
+	}
+	if a.since == nil {
+		a.since, a.missed = map[banyan.PID]uint64{}, map[key]uint64{}
+	}
+	if len(a.since) == maxAbsent {
+		oldest := slices.Min(slices.Collect(maps.Values(a.since)))
+		maps.DeleteFunc(a.since, func(_ banyan.PID, since uint64) bool { return since == oldest })
+	}
+	a.clock++
+	a.since[p.pid] = a.clock
+	if p.sending != nil {
+		p.markBatchLost(*p.sending)
+	}
+	p.discardQueue()
+	for k := range p.lost {
+		a.published(k)
+	}
+	if p.lostAll {
+		a.all = a.clock
+	}
+}
+
+// published records a message for the brokers that are away.
+func (a *absences) published(k key) {
+	if len(a.order) < maxMissedTopics {
+		if a.order == nil {
+			a.order = map[key]int{}
+		}
+		if _, known := a.order[k]; !known {
+			a.order[k] = len(a.order)
+		}
+	}
+	if len(a.since) == 0 {
+		return
+	}
+	a.missed[k] = a.clock
+	if len(a.missed) > maxMissedTopics {
+		clear(a.missed)
+		a.all = a.clock
+	}
+}
+
+// back queues the report for the broker of p, which has just introduced itself. parted is batch.Parted.
+func (a *absences) back(p *peer, parted bool) {
+	delete(a.parted, p.node)
+	if since, wasAway := a.since[p.pid]; wasAway {
+		p.lostAll = p.lostAll || a.all >= since
+		for k, last := range a.missed {
+			if last >= since {
+				p.markLost(k)
+			}
+		}
+	} else if parted {
+		p.lostAll = p.lostAll || p.earlier == maxMissedTopics
+		for k, number := range a.order {
+			if number < p.earlier {
+				p.markLost(k)
+			}
+		}
+	}
+	a.forget(func(pid banyan.PID) bool { return pid.Node == p.node })
+}
+
+// disconnected records that the connection to a node has closed.
+func (a *absences) disconnected(node banyan.Atom) {
+	if a.parted == nil || len(a.parted) == maxAbsent { // each run of the banyan command has a new name
+		a.parted = map[banyan.Atom]bool{}
+	}
+	a.parted[node] = true
+}
+
+// forget ends the absence of brokers that have returned or exited.
+func (a *absences) forget(match func(banyan.PID) bool) {
+	maps.DeleteFunc(a.since, func(pid banyan.PID, _ uint64) bool { return match(pid) })
+	if len(a.since) == 0 {
+		clear(a.missed)
+	}
+}
+
+// overdue is the timer message for a broker that was disconnected reconnectWait ago.
+type overdue struct{ Broker banyan.PID }
+
+// brokerDown handles the end of the monitor of another broker. On the broker's turn, with mu held.
+func (b *broker) brokerDown(self *banyan.Self, m banyan.Down) {
+	if errors.Is(m.Reason, banyan.ErrNoConnection) {
+		self.SendAfter(reconnectWait, overdue{m.PID})
+		return
+	}
+	exited := func(pid banyan.PID) bool { return pid == m.PID }
+	if p := b.peers[m.PID.Node]; p != nil && exited(p.pid) {
+		b.replacePeer(self, p.node)
+	}
+	b.absences.forget(exited)
+	graceful := !banyan.Abnormal(m.Reason) || errors.Is(m.Reason, banyan.ErrNodeStopped)
+	b.removePublishers(exited, !graceful)
+}
+
+// removePublishers forgets brokers that will report nothing more. If lost is set, the topics that they have published
+// to get a gap. With mu held.
+func (b *broker) removePublishers(match func(banyan.PID) bool, lost bool) {
+	for _, t := range b.topics {
+		before := len(t.publishers)
+		t.publishers = slices.DeleteFunc(t.publishers, match)
+		if lost && len(t.publishers) < before {
+			t.append(payload{})
+		}
+	}
+}
