@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
 )
 
@@ -126,6 +127,7 @@ func (r *receiver) assembled(m *frame.Message) error {
 func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	d, m := &r.dec, &r.msg
 	d.Reset(data, atoms, r.l.t.cfg.Limits)
+	friend.Of[etf.Encoder]().FromGo(d, r.l.friend.Load())
 	if err := r.version(); err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 		case n != 0:
 			return fmt.Errorf("%w: %d bytes behind a message", frame.ErrProtocol, n)
 		case m.HasReason:
-			s.Reason = termReason(m.Reason)
+			s.Reason = r.reason(m.Reason)
 		}
 	} else if deliver, err := r.payload(m); err != nil {
 		r.unreadable(m, err)
@@ -174,7 +176,7 @@ func (r *receiver) payload(m *control.Message) (deliver bool, err error) {
 	case control.Reason:
 		var t any
 		if t, err = d.Term(); err == nil {
-			s.Reason, deliver = termReason(t), true
+			s.Reason, deliver = r.reason(t), true
 		}
 	case control.Args:
 		deliver, err = r.args(m)
@@ -240,6 +242,10 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 	s.Spawn.Args = args
 	if at := r.port.SpawnArgs(s.Spawn); at != nil {
 		r.typedArgs(s.Spawn, at)
+	} else if r.l.friend.Load() {
+		for i, arg := range args {
+			args[i] = friend.Of[etf.Encoder]().Unpacked(arg, r.dec.Env)
+		}
 	}
 	return true, nil
 }
@@ -248,7 +254,11 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 func (r *receiver) typedArgs(req *banyan.SpawnRequest, at *banyan.SpawnArgs) {
 	v, into := at.New()
 	for i, p := range into {
-		if err := etf.FromTerm(req.Args[i], p, r.dec.Env); err != nil {
+		packed, err := friend.Of[etf.Encoder]().Unpack(req.Args[i], p, r.dec.Env)
+		if !packed {
+			err = etf.FromTerm(req.Args[i], p, r.dec.Env)
+		}
+		if err != nil {
 			req.Bad = at.Bad(req.Function, i, err)
 			return
 		}

@@ -16,11 +16,11 @@ import (
 // and Decoder.hints are nil. Generic terms, errors and the results of MarshalTerm never have any: see Encoder.unhinted.
 
 func needsHints(v any, typed bool) bool {
-	e := Encoder{hints: new(hint.Writer)}
+	e := Encoder{hints: new(hint.Writer), keepsTypes: true}
 	if !typed {
 		v = new(hint.Plain(v))
 	}
-	return e.Pointer(v) == nil && len(e.hints.Bytes()) > 0
+	return e.Pointer(v) == nil && (len(e.hints.Bytes()) > 0 || e.packed)
 }
 
 // unhinted is term without hints.
@@ -113,9 +113,30 @@ func isExactlyZero(v reflect.Value) bool {
 	return v.IsZero()
 }
 
+// hintLeaves adds the sentinels that errors.Is finds in the error that is written next.
+func (e *Encoder) hintLeaves(err error) {
+	if e.hints == nil || e.private != nil || errorForm().Leaves == nil {
+		return
+	}
+	if class := errorForm().Leaves(err); class != nil {
+		e.hints.AddErrorClass(len(e.buf), class)
+	}
+}
+
+// withLeaves gives err the sentinels that came with the term at an offset.
+func (d *Decoder) withLeaves(at int, err error) error {
+	if d.hints == nil || errorForm().SetLeaves == nil {
+		return err
+	}
+	if class, ok := d.hints.Take(at, hint.ErrorClass); ok {
+		errorForm().SetLeaves(err, class)
+	}
+	return err
+}
+
 // goFloat writes a float of a Go type. With hints it may be NaN or infinite.
 func (e *Encoder) goFloat(f float64) error {
-	if e.hints == nil || !math.IsNaN(f) && !math.IsInf(f, 0) {
+	if e.hints == nil || e.hints.TermsOnly || !math.IsNaN(f) && !math.IsInf(f, 0) {
 		return e.float(f)
 	}
 	e.hints.Add(len(e.buf), hint.NonFinite)
@@ -145,6 +166,9 @@ func hintTimes(p *plan, unit time.Duration) {
 		start, t := len(e.buf), *(*time.Time)(p)
 		err := enc(e, p)
 		if e.hints == nil || err == nil && t.Location() == time.UTC && t.Nanosecond()%int(unit) == 0 {
+			return err
+		}
+		if err != nil && e.hints.TermsOnly {
 			return err
 		}
 		e.hints.AddTime(start, t)
@@ -227,6 +251,7 @@ func (e *Encoder) dynamic(v any) error {
 	}
 	if _, ok := v.(error); ok && travelsAsError(reflect.TypeOf(v)) {
 		e.hints.AddType(len(e.buf), errorDescriptor)
+		e.hintLeaves(v.(error))
 		return e.nested(v)
 	}
 	pl, err := planOf(v)

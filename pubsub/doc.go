@@ -46,14 +46,18 @@
 //   - A slow subscriber or node never blocks a publisher or another subscriber. A subscription that misses messages
 //     because it or its node is too slow fails with [ErrLagged].
 //   - Every message and all metadata that a caller receives is its own copy. It is encoded and decoded as package etf
-//     describes, also within one node. Between Go nodes a message keeps the types in its interfaces, its empty slices
-//     and its time zones, unless its own type is any: see docs/wire.md.
+//     describes, also within one node. Between Go nodes it keeps the types in its interfaces, its empty slices and its
+//     time zones: see docs/wire.md.
 //   - Nodes that stay connected converge on the same members.
 //
 // # When a node fails
 //
-// Messages between two nodes are lost without an error while the nodes are not connected, and so are those in transit
-// when the connection closes. Subscriptions stay open, and receive again after the nodes reconnect.
+// Messages between two nodes are lost while the nodes are not connected, and so are those in transit when the
+// connection closes. When the nodes reconnect, the subscriptions of the topics concerned fail with [ErrLagged], before
+// any later message. The others stay open.
+//
+// A node that has crashed cannot say what was lost. If a node restarts or stays away for 30 seconds, without having
+// stopped gracefully, the topics on which messages have arrived from it fail with ErrLagged.
 //
 // The members of a node are removed when the connection to it closes, and return when it reconnects. Package cluster,
 // which every service runs, closes the connection to a node that is powered off, paused or cut off within a few
@@ -67,6 +71,7 @@
 //	encoded message                     1 MiB
 //	hints of a message                  4 MiB
 //	encoded metadata                    4 KiB
+//	hints of metadata                   16 KiB
 //	topics with subscribers, per node   100,000
 //	members, per node that they join    100,000
 //

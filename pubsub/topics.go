@@ -149,7 +149,7 @@ type message struct {
 	Exact []byte `etf:",omitempty"` // set if the value needs hints
 }
 
-func (m message) payload() payload { return payload{m.Data, m.Exact} }
+func (m message) payload() payload { return payload{data: m.Data, exact: m.Exact} }
 
 func (m message) size() int {
 	return itemOverhead + len(m.Key.Family) + len(m.Key.Topic) + m.payload().size()
@@ -162,6 +162,7 @@ func (m message) Cast(b *broker, _ *banyan.Self) error {
 	if t := b.topics[m.Key]; t != nil {
 		t.append(m.payload())
 	}
+	b.absences.published(m.Key)
 	for _, p := range b.peers {
 		if !p.synced || p.topics[m.Key] > 0 {
 			p.enqueue(m)

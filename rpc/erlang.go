@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // ErlangOption changes what RegisterErlang registers.
@@ -39,7 +40,11 @@ func RegisterErlang(s *Server, opts ...ErlangOption) error {
 	for _, o := range opts {
 		o.erlang(e)
 	}
-	return s.Register(slices.Concat(e.nodeFunctions(), e.processFunctions(), e.systemFunctions(), e.ioFunctions())...)
+	functions := slices.Concat(e.nodeFunctions(), e.processFunctions(), e.systemFunctions(), e.ioFunctions())
+	for i := range functions {
+		functions[i].terms = true
+	}
+	return s.Register(functions...)
 }
 
 // erlang is what these functions stand on.
@@ -93,11 +98,11 @@ func (e *erlang) nodeFunctions() []Function {
 				return nil, &banyan.UndefinedError{Module: req.Module, Function: req.Function, Args: req.Args}
 			}
 			req.Caller, req.GroupLeader = c.req.Caller, c.req.GroupLeader
-			v, err := f.invoke(&call{Self: c.Self, req: req})
+			v, err := f.invoke(newCall(req))
 			if err != nil {
 				o := failed(f.key, req.Args, err)
 				stack, _ := o.stack.(etf.List)
-				return nil, &Error{Class: o.class, Reason: o.value, Stack: stack}
+				return nil, &Error{Class: o.class, Reason: o.value, Stack: stack, leaves: errclass.OfReason(err)}
 			}
 			return v, nil
 		}),

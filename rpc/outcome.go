@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // Throw is an error that reaches the caller as Erlang's throw(Value): rpc:call gives the value itself.
@@ -50,10 +51,11 @@ func misfit(argument int, want string, got any, err error) error {
 
 // outcome is how a function ended, in Erlang's words.
 type outcome struct {
-	class  Class // "" if it returned
-	value  any   // what it returned or threw, or the reason
-	stack  any   // of an error
-	system bool  // the reason is one of erpc itself: {erpc, R}
+	class  Class  // "" if it returned
+	value  any    // what it returned or threw, or the reason
+	stack  any    // of an error
+	system bool   // the reason is one of erpc itself: {erpc, R}
+	leaves []byte // of the error, for a caller that takes them: see errclass.OfReason
 }
 
 const (
@@ -77,15 +79,23 @@ func ofSystem(reason etf.Atom) outcome {
 }
 
 // outcomeOf tells what a function's result and error are to the caller.
-func outcomeOf(k key, args []any, v any, err error) outcome {
+func (c *call) outcomeOf(v any, err error) outcome {
+	k, args := c.req.key(), c.req.Args
 	if err == nil {
-		t, err := isolated(v)
+		isolate := isolated
+		if c.packs {
+			isolate = packedCopy
+		}
+		t, err := isolate(v)
 		if err == nil {
 			return outcome{value: t}
 		}
 		return failed(k, args, fmt.Errorf("the result of %v cannot be sent: %w", k, err))
 	}
 	o := failed(k, args, err)
+	if c.packs && o.class != ClassThrow {
+		o.leaves = errclass.OfReason(err)
+	}
 	t, bad := isolated(o.value)
 	if bad != nil {
 		return failed(k, args, errors.New(err.Error()))
@@ -121,7 +131,7 @@ func failed(k key, args []any, err error) outcome {
 	case errors.As(err, &bad):
 		info := etf.Map{{Key: argumentKey, Value: bad.argument}, {Key: causeAtom, Value: []byte(bad.Error())}}
 		return outcome{class: ClassError, value: badargAtom,
-			stack: etf.List{etf.Tuple{k.module, k.function, etf.List(args), etf.List{etf.Tuple{errorInfo, info}}}}}
+			stack: etf.List{etf.Tuple{k.module, k.function, termsFor(args), etf.List{etf.Tuple{errorInfo, info}}}}}
 	}
 	err = banyan.Nested(err)
 	return outcome{class: ClassError, value: dist.ReasonTerm(err), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, locationOf(err)}}}
@@ -129,7 +139,7 @@ func failed(k key, args []any, err error) outcome {
 
 // undefined is Erlang's undef: the stack entry holds the arguments.
 func undefined(k key, args []any) outcome {
-	return outcome{class: ClassError, value: undefAtom, stack: etf.List{etf.Tuple{k.module, k.function, etf.List(args), etf.List{}}}}
+	return outcome{class: ClassError, value: undefAtom, stack: etf.List{etf.Tuple{k.module, k.function, termsFor(args), etf.List{}}}}
 }
 
 // isolated makes a term of a value, sharing nothing with it.
@@ -169,6 +179,9 @@ func (o outcome) answer(res any) error {
 	case o.class == ClassError:
 		t = append(t, o.stack)
 	}
+	if o.leaves != nil {
+		t = append(t, o.leaves)
+	}
 	return &banyan.TermError{Term: t, Answer: true}
 }
 
@@ -199,8 +212,13 @@ func (o outcome) reply() any {
 		return o.value
 	case o.system:
 		return etf.Tuple{badrpcAtom, o.value}
-	case o.class == ClassExit:
-		return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, o.value}}
 	}
-	return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, etf.Tuple{o.value, o.stack}}}
+	reason := o.value
+	if o.class != ClassExit {
+		reason = etf.Tuple{o.value, o.stack}
+	}
+	if o.leaves != nil {
+		return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, reason, o.leaves}}
+	}
+	return etf.Tuple{badrpcAtom, etf.Tuple{exitMark, reason}}
 }
