@@ -43,7 +43,7 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 }
 
 func TestAttemptedCronOccurrenceIsNotReplaced(t *testing.T) {
-	for name, opts := range map[string][]place.Option{"default": nil, "interruptible": {place.Interruptible()}} {
+	for name, opts := range map[string][]place.JobOption{"default": nil, "interruptible": {place.Interruptible()}} {
 		var mu sync.Mutex
 		attempted, finished := map[string]bool{}, map[string]bool{}
 		failing := true
