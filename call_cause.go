@@ -51,14 +51,15 @@ func (c *ownedContext) Value(key any) any {
 	return c.Context.Value(key)
 }
 
-// bypassed returns the gate of the server whose turn uses its Context in place of self, or nil.
-func bypassed(ctx context.Context) gate {
+// asSelf returns ctx with the server as its caller, and the server's gate, if ctx is derived from the server's Context
+// and is used on its turn. Otherwise the gate is nil.
+func asSelf(ctx context.Context) (context.Context, gate) {
 	if p, ok := ctx.Value(ownerKey{}).(*Self); ok {
 		if _, inTurn := p.mine(); inTurn {
-			return p.gate()
+			return context.WithValue(ctx, callerKey{}, p), p.lastGate()
 		}
 	}
-	return nil
+	return ctx, nil
 }
 
 // nestedTicket returns the ticket of a call that a turn makes to h without a turn.Stamper, or nil.

@@ -221,7 +221,7 @@ func TestPhantom(t *testing.T) {
 					}
 				}
 				if runs++; runs == 1 {
-					update(t, d, func(tx *Tx) error { return c.change(tb, tx) })
+					concurrently(func() { update(t, d, func(tx *Tx) error { return c.change(tb, tx) }) })
 				}
 				return tb.Put(tx, 1000, runs)
 			})
@@ -262,7 +262,7 @@ func TestWriteSkew(t *testing.T) {
 	leave := func(me, other string, between func()) error {
 		return d.Update(t.Context(), func(tx *Tx) error {
 			on, err := tb.Get(tx, other)
-			between()
+			concurrently(between)
 			if err != nil || !on {
 				return err
 			}
@@ -287,7 +287,7 @@ func TestConflictUntilTheEnd(t *testing.T) {
 	runs := 0
 	err := d.Update(ctx, func(tx *Tx) error {
 		n, err := tb.Get(tx, "n")
-		update(t, d, func(tx *Tx) error { return tb.Put(tx, "n", n+1) })
+		concurrently(func() { update(t, d, func(tx *Tx) error { return tb.Put(tx, "n", n+1) }) })
 		if runs++; runs == 5 {
 			defer cancel()
 			tx.ctx = context.WithoutCancel(ctx) // it ends while the commit fails, not before
@@ -311,7 +311,7 @@ func TestConflictsAreCounted(t *testing.T) {
 			cancel()
 			return ctx.Err()
 		}
-		update(t, d, func(tx *Tx) error { return tb.Put(tx, "n", n+1) })
+		concurrently(func() { update(t, d, func(tx *Tx) error { return tb.Put(tx, "n", n+1) }) })
 		return errors.Join(err, tb.Put(tx, "n", -1))
 	})
 	if !errors.Is(err, ErrConflict) || d.Conflicts() != 1 {
@@ -487,4 +487,11 @@ func TestOneProcessAtATime(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// concurrently runs f on another goroutine, whose transactions do not join that of the caller.
+func concurrently(f func()) {
+	var done sync.WaitGroup
+	done.Go(f)
+	done.Wait()
 }

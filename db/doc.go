@@ -36,7 +36,7 @@
 //
 // Transactions are optimistic, so they cannot deadlock. The function passed to [DB.Update] sees its own writes. When it
 // returns nil, the writes commit unless a row or range that it read has changed, in which case it runs again. It must
-// therefore have no side effects; put those in [Tx.OnCommit], and give [Tx.Context] to posts and jobs. [Add]
+// therefore have no side effects; put those in [Tx.OnCommit]. Its posts and jobs commit with it. [Add]
 // increments a counter without reading it, so concurrent increments do not conflict.
 //
 // # Read

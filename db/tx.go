@@ -45,9 +45,9 @@ type Tx struct {
 	version uint64 // of what it has written, for after
 }
 
-// Context is the transaction's, with its deadline. An Update or View with it, or with a context derived from it, joins
-// the transaction. A post, a job or a workflow command with it takes effect once, and only if the transaction commits;
-// any goroutine may add those. Calls and casts are repeated with each attempt.
+// Context is the transaction's, with its deadline. A post, a job or a workflow command with it, or with a context derived
+// from it, takes effect once, and only if the transaction commits. On the goroutine of the transaction's function, that
+// holds for any context; other goroutines need this one. Calls and casts are repeated with each attempt.
 //
 // After the commit, as in [Tx.OnCommit], it is an ordinary context, which may be canceled when Update returns. After an
 // attempt that has not committed, posts and jobs with it fail with [ErrTxDone].

@@ -35,9 +35,7 @@ func TestConflictAtTheDeadline(t *testing.T) {
 			_, err := tab.Get(tx, "y")
 			return err
 		}
-		if err := d.Update(t.Context(), func(tx *Tx) error { return tab.Put(tx, "x", runs) }); err != nil {
-			return err
-		}
+		concurrently(func() { update(t, d, func(tx *Tx) error { return tab.Put(tx, "x", runs) }) })
 		return tab.Put(tx, "x", -1)
 	})
 	if !errors.Is(err, ErrConflict) || !errors.Is(err, context.DeadlineExceeded) || runs != 3 {

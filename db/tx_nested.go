@@ -13,8 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/txwork"
 )
 
-// An Update with the context of a running transaction must not commit on its own: each retry of the outer one would
-// commit it again.
+// An Update inside a running transaction must not commit on its own: each retry of the outer one would commit it again.
 
 // txKey is the context key of the *Tx whose Context it is.
 type txKey struct{}
@@ -57,7 +56,10 @@ func (tx *Tx) run(fn func(*Tx) error) error {
 
 // enclosing returns the transaction that an Update or View with ctx joins, or nil.
 func (d *database) enclosing(ctx context.Context) (*Tx, error) {
-	outer, _ := ctx.Value(txKey{}).(*Tx)
+	outer := runningHere()
+	if outer == nil {
+		outer, _ = ctx.Value(txKey{}).(*Tx)
+	}
 	if outer == nil {
 		return nil, nil
 	}
@@ -78,7 +80,7 @@ func (d *database) enclosing(ctx context.Context) (*Tx, error) {
 func (tx *Tx) nest(inner scope, fn func(*Tx) error) error {
 	outer := tx.nested
 	if !inner.readOnly && (tx.readOnly || outer.readOnly) {
-		return fmt.Errorf("db: Update cannot join a View: make that an Update: %w", ErrReadOnly)
+		return fmt.Errorf("db: Update cannot join a View: make that an Update, or write after it: %w", ErrReadOnly)
 	}
 	writes, callbacks, statements := len(tx.undo), len(tx.after), len(tx.statements)
 	succeeded := false

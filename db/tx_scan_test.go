@@ -96,7 +96,7 @@ func TestLongScanWithLookupUnderWrites(t *testing.T) {
 					return err
 				}
 			}
-			want(t, l.transfer(t.Context(), d, table), nil)
+			concurrently(func() { want(t, l.transfer(t.Context(), d, table), nil) })
 			pause(t.Context(), time.Second)
 			return nil
 		})

@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/txwork"
 )
 
-// A post or job with the context of a transaction belongs to one attempt at it:
+// A post or job of a transaction belongs to one attempt at it:
 //
 //  1. While the function runs, any goroutine may add work. That only appends to a list: a Tx is for one goroutine.
 //  2. When the function has returned, its goroutine writes the rows of the work, and commits. Late work waits.
@@ -79,18 +79,22 @@ func (n *nesting) rolledBack() bool { return n != nil && (n.failed.Load() || n.p
 var errNotCommitted = fmt.Errorf("its context belongs to a transaction that is not known to have committed: "+
 	"use the context that was passed to Update: %w", ErrTxDone)
 
-// Join adds the result of build to the running transaction of ctx. writable says that this is an Update of home, which
-// may be nil. Join reports false if ctx has no transaction, or one that has committed. It waits for one that is
-// committing. Any goroutine may call it.
+// Join adds the result of build to the running transaction of ctx, or else to that of the calling goroutine. writable
+// says that this is an Update of home, which may be nil. Join reports false if there is no such transaction. It waits
+// for one that is committing. Any goroutine may call it.
 func (internals) Join(ctx context.Context, home *DB, build func(tx *Tx, writable bool) (txwork.Work, error)) (bool, error) {
+	here := runningHere()
 	for from := ctx; ; {
 		tx, _ := from.Value(txKey{}).(*Tx)
 		if tx == nil {
-			return false, nil
+			return here.joinHere(ctx, home, build)
 		}
 		in := tx.nestingOf(from)
 		if in.rolledBack() {
 			return true, errNotCommitted
+		}
+		if here != nil && here != tx && here.readOnly { // the View may run again, and passes its work on afterwards
+			return here.joinHere(ctx, home, build)
 		}
 		switch phase, err := tx.work.enter(ctx); {
 		case err != nil:
@@ -100,10 +104,21 @@ func (internals) Join(ctx context.Context, home *DB, build func(tx *Tx, writable
 		case phase == workFailed:
 			return true, errNotCommitted
 		case !tx.readOnly:
-			return false, nil
+			return here.joinHere(ctx, home, build)
 		}
 		from = tx.ctx // a View that could not join an Update may still be inside it
 	}
+}
+
+// joinHere is Join for the result of runningHere, which may be nil. The work belongs to the nesting that is running.
+func (tx *Tx) joinHere(ctx context.Context, home *DB, build func(*Tx, bool) (txwork.Work, error)) (bool, error) {
+	if tx == nil {
+		return false, nil
+	}
+	if _, err := tx.work.enter(ctx); err != nil { // it is open while its function runs
+		return true, err
+	}
+	return true, tx.addWork(tx.nested.nesting, home, build)
 }
 
 // enter returns the phase, which is not workClosed. After workOpen, the caller must call adding.Done.
@@ -154,6 +169,23 @@ func (tx *Tx) addWork(in *nesting, home *DB, build func(*Tx, bool) (txwork.Work,
 
 // IsUpdate reports whether tx may write.
 func (internals) IsUpdate(tx *Tx) bool { return !tx.readOnly }
+
+// IsOf reports whether tx has the data of d, which may be nil. In a test, tx may be of another node of the cluster.
+func (internals) IsOf(tx *Tx, d *DB) bool {
+	if d == nil {
+		return false
+	}
+	id := databaseOf(d).identity()
+	return id != 0 && id == databaseOf(tx.db).identity()
+}
+
+// identity tells the data of a cluster from that of all others. It is 0 if there is none.
+func (d *database) identity() uint64 {
+	if d.server != nil {
+		return d.server.rpc.cluster
+	}
+	return d.cluster()
+}
 
 // OnRollback calls f when the attempt is over, unless it is known to have committed. Call it from the function of tx,
 // or from that of Join.

@@ -18,6 +18,9 @@ var (
 	ErrNotStarted = errors.New("place.Start was not called for it on this node")
 	// ErrNoChild is returned when a [Tree] has no child with the given name.
 	ErrNoChild = errors.New("no such child")
+	// ErrNoSender is returned by [Reply] in a job that no entity or singleton has added. A job that is added both with
+	// and without a sender can ignore it.
+	ErrNoSender = errors.New("the job has no sender")
 	// ErrStale is returned when another node has taken over a process, or may have, so that the former holder's
 	// fencing token is no longer valid. The former holder must stop its work.
 	ErrStale = store.ErrStale

@@ -17,6 +17,7 @@ func init() {
 	banyan.RegisterType[Explanation]()
 	banyan.RegisterType[Candidate]()
 	banyan.RegisterError("place.no_child", ErrNoChild)
+	banyan.RegisterError("place.no_sender", ErrNoSender)
 	banyan.RegisterError("place.not_saved", ErrNotSaved)
 	banyan.RegisterError("place.nowhere", ErrNowhere)
 	banyan.RegisterError("place.state_too_large", ErrStateTooLarge)

@@ -138,7 +138,7 @@ func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M)
 // context, and M must be registered with [banyan.RegisterCast].
 //
 // The message is posted only if the job returns nil. It commits with the job's completion, so it is sent once even
-// if the job runs several times. If the job was not added by an entity or singleton, Reply does nothing.
+// if the job runs several times. If the job was not added by an entity or singleton, Reply returns [ErrNoSender].
 //
 // Any error from Reply is marked [Permanent]. To report a failed job, use [OnFailure].
 func Reply[M banyan.Note[S], S any](ctx context.Context, m M) error {
@@ -148,7 +148,8 @@ func Reply[M banyan.Note[S], S any](ctx context.Context, m M) error {
 	case j == nil:
 		err = errors.New("call it with the context of a job")
 	case !j.answerable:
-		return nil
+		err = fmt.Errorf("%w: add the job from a handler of an entity or singleton, or send the result with place.Post",
+			ErrNoSender)
 	case err == nil:
 		j.reply.Store(&item)
 		return nil

@@ -136,10 +136,11 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // without waiting for it to run. ctx must carry a node, as for [banyan.Call]. The options and the size limit are
 // those of [Job.Add].
 //
-// If ctx is the self of a [Transactional] or [Saved] process, Enqueue behaves like Add. If ctx comes from
-// [db.Tx.Context], the job is added once, and only if that transaction commits. If the job, step, log entry or keyed
-// request of ctx runs again, an equal job is not added again.
+// In a handler of a [Transactional] or [Saved] process, with self or self.Context(), Enqueue behaves like Add. In the
+// function of a db transaction, or with its [db.Tx.Context], the job is added once, and only if that commits. If the
+// job, step, log entry or keyed request of ctx runs again, an equal job is not added again.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
+	ctx = joinTurn(ctx)
 	return j.intercepted(ctx, arg, opts, inSavedTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
 
@@ -226,7 +227,7 @@ type addedJob[T any] struct {
 
 // Cancel cancels the job that was added outside a turn with the option [Named] and the given name. It is not an
 // error if there is no such job. A running job is not retried, and is interrupted only if its type is
-// [Interruptible]. If ctx comes from [db.Tx.Context], the cancellation is part of that transaction.
+// [Interruptible]. In a db transaction, the cancellation is part of that transaction.
 //
 // To cancel a job that a handler added, use the function [Cancel].
 func (j *Job[T]) Cancel(ctx context.Context, name string) error {

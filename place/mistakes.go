@@ -3,7 +3,6 @@
 package place
 
 import (
-	"context"
 	"fmt"
 	"reflect"
 
@@ -38,14 +37,6 @@ func (w *turnWork) warnOfFailedReminder() {
 	if f := w.failedReminder; f != nil && a.firstWarning("remind", f.message) {
 		logqueue.Of(a.tenure.p.node).Warn("turn completed although Remind failed", "name", a.name, "reminder", f.name, "error", f.err,
 			"remedy", "return the error of Remind from the handler")
-	}
-}
-
-// warnOfDetachedPost is called for a post that is not part of a turn.
-func warnOfDetachedPost(ctx context.Context, message reflect.Type) {
-	if a, _ := hooks.Bypassed(ctx).(*activation); a != nil && a.d.inRows() && a.firstWarning("post", message) {
-		logqueue.Of(a.tenure.p.node).Warn("post with self.Context() does not commit with its turn", "name", a.name,
-			"message", fmt.Sprint(message), "remedy", "pass self to Post")
 	}
 }
 

@@ -27,12 +27,13 @@ import (
 // crashes, moves and restarts. Posts from one sender to one receiver are handled in order. Post does not wait for
 // the receiver.
 //
-// The context determines when the post commits:
+// When the post commits depends on where Post is called:
 //
-//   - In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post commits with the turn. If
-//     Post returns an error, the turn fails, even if the handler ignores the error.
-//   - With [db.Tx.Context], the post takes effect once, and only if that transaction commits.
-//   - With any other context, including self.Context(), the post is not part of a turn. Post returns when the
+//   - In a handler of a [Transactional] or [Saved] process, with self or self.Context() as ctx, the post commits with
+//     the turn. If Post returns an error, the turn fails, even if the handler ignores the error.
+//   - In the function of a db transaction, or with its [db.Tx.Context], the post takes effect once, and only if that
+//     transaction commits.
+//   - Anywhere else, also in a goroutine that a handler has started, Post returns when the
 //     message is durable. If the turn, job, step, log entry or keyed request of ctx runs again, the post is not
 //     repeated, and a different one in its place fails with [ErrKeyReused].
 //
@@ -45,6 +46,7 @@ import (
 // database. An encoded message can be up to 1 MiB. Post returns [ErrOutboxFull] if too many earlier posts and jobs
 // are still undelivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
+	ctx = joinTurn(ctx)
 	if carry.Users.Load() == 0 {
 		return post(ctx, to, m, opts)
 	}
@@ -57,6 +59,27 @@ func inSavedTurn(ctx context.Context) bool {
 	a, _ := hooks.LastSender(ctx).(*activation)
 	return a != nil && a.d.saving != unsaved
 }
+
+// joinTurn lets work with self.Context() commit with the turn, as work with self does. It returns ctx unless it is used
+// in a handler whose turn can store work.
+func joinTurn(ctx context.Context) context.Context {
+	asSelf, gate := hooks.AsSelf(ctx)
+	a, _ := gate.(*activation)
+	if a == nil || !a.d.inRows() {
+		return ctx
+	}
+	if killed := hooks.Sender(asSelf) == nil; !killed && (a.readOnly || a.frozen) {
+		return ctx
+	}
+	// The writes of such a transaction outlast a turn that fails, and so must the work that belongs to them.
+	if usersql.TxOf(ctx) != nil || inUpdate(ctx) {
+		return ctx
+	}
+	return asSelf
+}
+
+// JoinTurn is joinTurn.
+func (internals) JoinTurn(ctx context.Context) context.Context { return joinTurn(ctx) }
 
 // errTurnKilled refuses the work of a handler that outlives its process. The turn will not commit and may be repeated,
 // so work that was stored without it would take effect twice.
@@ -126,7 +149,6 @@ func (r txRow) postDetached(ctx context.Context, o postOptions) error {
 	if r.key.ID != "" {
 		return p.commitPost(ctx, r.to, r.item, nil)
 	}
-	warnOfDetachedPost(ctx, r.content.Type())
 	failed, err := identifyDetached(ctx, nil, &r.item, "", r.content)
 	if err != nil {
 		return err

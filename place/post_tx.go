@@ -4,6 +4,7 @@ package place
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -12,7 +13,6 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/itemcodec"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/txwork"
@@ -20,12 +20,13 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Work with the context of a db transaction takes effect once, and only if that commits:
+// Work in the function of a db transaction, or with its context, takes effect once, and only if that commits:
 //
 //	the transaction                        the work
 //	has the self of a turn as its context  joins the turn after the commit, and so keeps its sender, order and id
 //	is an Update of the node's database    is a row of the commit
-//	is a View, or of another database      is stored on its own after the transaction has succeeded
+//	is a View, or of another node (tests)  is stored on its own after the transaction has succeeded
+//	is an Update of another database       is refused, because a crash after the commit would lose it
 //
 // What would be a call outside a transaction becomes a post: see post_once.go and post_await.go. For a
 // transaction that is repeated, see post_sent.go.
@@ -72,8 +73,8 @@ func (w txWork) build(ctx context.Context, tx *db.Tx, writable bool) (txwork.Wor
 		return txwork.Work{}, ctx.Err()
 	case !w.inTurn && writable:
 		return w.asRow(tx)
-	case !w.inTurn && w.p != nil && dbHooks.IsUpdate(tx):
-		w.p.warnOfOtherDatabase(w.name)
+	case !w.inTurn && dbHooks.IsUpdate(tx) && (w.p == nil || !dbHooks.IsOf(tx, w.p.db)):
+		return txwork.Work{}, errOtherDatabase
 	}
 	send, err := w.alone()
 	return txwork.Work{Size: w.size, Finish: func(o txwork.Outcome) error { return w.finishAlone(ctx, o, send) }}, err
@@ -110,12 +111,8 @@ func (w txWork) finishAlone(ctx context.Context, o txwork.Outcome, send func(con
 	return send(ctx)
 }
 
-func (p *Placer) warnOfOtherDatabase(name string) {
-	if p.localMessages.add(localMessage{problem: "other database " + name}) {
-		logqueue.Of(p.node).Warn("post or job is not atomic with a transaction of another database", "work", name,
-			"remedy", "keep the table in the node's database")
-	}
-}
+var errOtherDatabase = fmt.Errorf("it cannot commit with a transaction of another database than that of the node of "+
+	"its context: keep the table in the node's database, or add it after the transaction: %w", errors.ErrUnsupported)
 
 // InTx reports whether work with ctx depends on a transaction that has not committed.
 func (internals) InTx(ctx context.Context) bool { return inTx(ctx) }
@@ -123,6 +120,15 @@ func (internals) InTx(ctx context.Context) bool { return inTx(ctx) }
 func inTx(ctx context.Context) bool {
 	joined, _ := dbHooks.Join(ctx, nil, func(*db.Tx, bool) (txwork.Work, error) { return txwork.Work{}, nil })
 	return joined && usersql.TxOf(ctx) == nil
+}
+
+// inUpdate reports whether work with ctx would join a running Update.
+func inUpdate(ctx context.Context) (found bool) {
+	_, _ = dbHooks.Join(ctx, nil, func(tx *db.Tx, _ bool) (txwork.Work, error) { // the work itself gets any error
+		found = dbHooks.IsUpdate(tx)
+		return txwork.Work{}, nil
+	})
+	return found
 }
 
 // replacedCall is a call that a post stands for in a transaction.

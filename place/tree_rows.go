@@ -47,7 +47,7 @@ func (s *treeStore) claim(ctx context.Context) (head treeRow, rows map[string]pl
 	if err != nil {
 		return head, nil, err
 	}
-	err = s.db.View(ctx, func(tx *db.Tx) error {
+	err = dbHooks.View(ctx, s.db, func(tx *db.Tx) error {
 		rows = map[string]planner.TreeRow{}
 		for r, err := range s.table.All(tx, db.Within(treeKey{s.tree, ""}, treeKey{s.tree + "\x00", ""})) {
 			if err != nil {

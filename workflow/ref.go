@@ -61,13 +61,25 @@ func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, ca
 	if err := to.check(); err != nil {
 		return false, err
 	}
+	ctx = placeHooks.JoinTurn(ctx)
 	if hooks.InTurn(ctx) {
-		return true, place.Post(ctx, runs.Of(to.String()), m, post)
+		return true, place.Post(ctx, runs.Of(to.String()), m, withKeys(post, call)...)
 	}
 	if placeHooks.InTx(ctx) {
 		return true, m.sendInTx(ctx, to, post, call)
 	}
 	return callRun(ctx, to, m, call)
+}
+
+// withKeys returns post, and those options of a call that apply to a post too.
+func withKeys(post place.PostOption, call []banyan.CallOption) []place.PostOption {
+	opts := []place.PostOption{post}
+	for _, o := range call {
+		if key, ok := o.(place.PostOption); ok {
+			opts = append(opts, key)
+		}
+	}
+	return opts
 }
 
 // callRun calls a run, unless the job or step of ctx has done so in an attempt on 116a1a9d.
@@ -111,13 +123,13 @@ func (r Ref) control(ctx context.Context, do action) error {
 // The run may still complete. A running attempt is interrupted only if it has [place.Interruptible]. A step that
 // has been attempted and has no [Undo] is still retried if its outcome determines what to undo.
 //
-// If ctx is the self of a saved process, the cancellation commits with the turn. If the run has not been started,
+// In a handler of a saved process, the cancellation commits with the turn. If the run has not been started,
 // the cancellation is kept for seven days, and applies if the run starts within that time.
 //
-// With the Context of a db.Tx, Cancel, Retry and Abandon commit with the transaction, and do not return
+// In a db transaction, Cancel, Retry and Abandon commit with the transaction, and do not return
 // [ErrNotFound].
 //
-// With any other context, Cancel returns [ErrFinished] if the run has already completed or failed, and ErrNotFound
+// Anywhere else, Cancel returns [ErrFinished] if the run has already completed or failed, and ErrNotFound
 // if it has not been started. Even after ErrNotFound, the cancellation applies to a start that a turn had already
 // committed.
 func (r Ref) Cancel(ctx context.Context) error { return r.control(ctx, actionCancel) }

@@ -22,12 +22,11 @@ type Signal[T any] string
 // or [Select], even if the run has not been started yet. It is dropped if the run finishes without receiving it,
 // or does not start within seven days.
 //
-// If ctx is the self of a saved process, the signal commits with the turn. It then waits in that process's outbox
-// while the run has too many unread signals. With the Context of a db.Tx, the signal commits with the transaction.
+// In a handler of a saved process, the signal commits with the turn. It then waits in that process's outbox while the
+// run has too many unread signals. In a db transaction, the signal commits with that: see [place.Post].
 //
-// With any other context, Send returns when the signal is durable, and opts may include an idempotency key from
-// place.Once. Send returns [ErrFinished] if the run has finished, and place.ErrOutboxFull if it has too many
-// unread signals.
+// Anywhere else, Send returns when the signal is durable. It returns [ErrFinished] if the run has finished, and
+// place.ErrOutboxFull if it has too many unread signals. opts may include an idempotency key from place.Once.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue("the signal", value)
 	if err != nil {

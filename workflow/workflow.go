@@ -178,10 +178,11 @@ func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 // UTF-8. If a run with this ID already exists, Start returns nil if that was started with the same input, and otherwise
 // [place.ErrKeyReused]. Times are not compared, nor are fields that only one of two builds has.
 //
-// If ctx is the self of a saved process, the start commits with the turn. With the Context of a db.Tx, it commits
-// with the transaction. Such a start becomes a [place.DeadLetter] if it is refused after the commit. Otherwise Start
+// In a handler of a saved process, the start commits with the turn, and in a db transaction with that: see
+// [place.Post]. Such a start becomes a [place.DeadLetter] if it is refused after the commit. Otherwise Start
 // returns when the run is durable.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
+	ctx = placeHooks.JoinTurn(ctx)
 	run := w.Of(id)
 	data, err := encodeValue("the input", input)
 	if err != nil {

@@ -131,13 +131,31 @@ func TestIdlePollsKeepIDs(t *testing.T) {
 	}, poll, child, servicetest.FewShards())
 }
 
+// outsideTurn calls f on a goroutine of the turn, whose work does not commit with that.
+func outsideTurn(self *banyan.Self, f func(context.Context) error) error {
+	ctx := self.Context()
+	result := make(chan error, 1)
+	var done banyan.Latch
+	go func() {
+		result <- f(ctx)
+		done.Open()
+	}()
+	if err := done.Wait(self); err != nil {
+		return err
+	}
+	return <-result
+}
+
 // A rerun adds a detached job again only if its argument differs.
 func TestDetachedJobsOfRerun(t *testing.T) {
 	var ran events
 	job := ran.idJob("detached")
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, place.Post(c.On(0), funds.Of("a"), newPostedTurn(func(_ *fund, self *banyan.Self) error {
-			err := errors.Join(job.Enqueue(self.Context(), fmt.Sprint(place.Attempt(self))), job.Enqueue(self.Context(), "same"))
+			attempt := fmt.Sprint(place.Attempt(self))
+			err := outsideTurn(self, func(ctx context.Context) error {
+				return errors.Join(job.Enqueue(ctx, attempt), job.Enqueue(ctx, "same"))
+			})
 			if place.Attempt(self) == 1 {
 				return errors.Join(err, errors.New("failed"))
 			}
@@ -172,7 +190,7 @@ func TestJobsOfOneTurnHaveTheirOwnIDs(t *testing.T) {
 		for i := range 2 {
 			inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
 				return errors.Join(job.Add(self, fmt.Sprint("first", i)), job.Add(self, fmt.Sprint("second", i)),
-					job.Enqueue(self.Context(), fmt.Sprint("detached", i)))
+					outsideTurn(self, func(ctx context.Context) error { return job.Enqueue(ctx, fmt.Sprint("detached", i)) }))
 			})
 		}
 		c.Pass(time.Second)

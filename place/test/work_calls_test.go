@@ -258,7 +258,9 @@ func TestEffectsBelowSharedKeyOutlastIt(t *testing.T) {
 	needs.Time(t)
 	var runs atomic.Int32
 	m := handle[fund]{newPostedTurn(func(_ *fund, self *banyan.Self) error {
-		err := errors.Join(funds.Delete(self, "b"), place.Post(self.Context(), funds.Of("b"), credit{Cents: 1}))
+		err := errors.Join(funds.Delete(self, "b"), outsideTurn(self, func(ctx context.Context) error {
+			return place.Post(ctx, funds.Of("b"), credit{Cents: 1})
+		}))
 		if err == nil && runs.Add(1) == 1 {
 			return place.NotNow(errDeclined, 10*time.Minute)
 		}

@@ -45,9 +45,12 @@ func testNestedUpdates(t *testing.T, c *Cluster) {
 		}), db.ErrReadOnly)
 		attempts++
 		if attempts == 1 {
-			expect("a conflicting write", add(ctx, "ann", 1000, nil), nil)
+			other := make(chan error)
+			go func() { other <- add(ctx, "ann", 1000, nil) }()
+			expect("a conflicting write", <-other, nil)
 		}
-		expect("a nested write", add(tx.Context(), "ann", -10, nil), nil)
+		expect("a nested write", add(tx.Context(), "ann", -4, nil), nil)
+		expect("a nested write with the outer context", add(ctx, "ann", -6, nil), nil)
 		expect("a failure around a success", d.Update(tx.Context(), func(inner *db.Tx) error {
 			return errors.Join(add(inner.Context(), "ann", -100, nil), add(inner.Context(), "bob", 5, errDeclined))
 		}), errDeclined)
@@ -63,7 +66,7 @@ func testNestedUpdates(t *testing.T, c *Cluster) {
 		expect("in a view", add(tx.Context(), "bob", 5, nil), db.ErrReadOnly)
 		ann, err := accounts.Get(tx, "ann")
 		bob, failed := accounts.Get(tx, "bob")
-		return errors.Join(err, failed, equal("ann", ann, 990), equal("bob", bob, 1), equal("callbacks", commits, 3),
+		return errors.Join(err, failed, equal("ann", ann, 990), equal("bob", bob, 1), equal("callbacks", commits, 4),
 			equal("retried", attempts > 1, true))
 	}))
 }

@@ -143,7 +143,11 @@ func testSerializable(t *testing.T, c *Cluster) {
 // testReread changes a row between two reads of one transaction.
 func testReread(t *testing.T, c *Cluster) {
 	table, d, ctx := openOnAll[int, int](t, c, "reread")[0], c.Nodes[0].DB, c.On(0)
-	interfere := sync.OnceValue(func() error { return d.Update(ctx, func(tx *db.Tx) error { return table.Put(tx, 1, 150) }) })
+	interfere := sync.OnceValue(func() error {
+		result := make(chan error) // on this goroutine, it would join the transaction
+		go func() { result <- d.Update(ctx, func(tx *db.Tx) error { return table.Put(tx, 1, 150) }) }()
+		return <-result
+	})
 	Check(t, d.Update(ctx, func(tx *db.Tx) error {
 		first, err := table.Get(tx, 1)
 		err = errors.Join(err, interfere())

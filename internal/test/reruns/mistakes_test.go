@@ -69,7 +69,7 @@ func TestSilentMistakesAreLoggedOnce(t *testing.T) {
 			must(t, <-goCall(c.On(0), orders.Of(key), wrong))
 		}
 		c.Pass(time.Second)
-		expect(map[string]int{"turn completed although Remind failed": 1, "post with self.Context() does not commit with its turn": 1})
+		expect(map[string]int{"turn completed although Remind failed": 1})
 		expectAccount(t, c.On(0), wallets.Of("ann"), "", Account{Cents: 40, TopUps: 4})
 	}, orders, wallets, service.With(banyan.WithLogger(slog.New(log))))
 }

@@ -60,13 +60,19 @@ func TestTxOfAnotherDatabase(t *testing.T) {
 		defer func() { must(t, other.Close()) }()
 		w.use(other)
 
-		must(t, w.onlyOnce(w.ctx, func(ctx context.Context) error {
-			return errors.Join(w.both(ctx, "a"), w.sum.Start(ctx, "a", 0), addend.Send(ctx, w.sum.Of("a"), 7))
-		}))
-		w.expectBoth("a", 1)
-		w.expectSum("a", 7)
-		w.expectLogged(`not atomic with a transaction of another database" work=note`, 1)
+		w.expect(other.Update(w.ctx, func(tx *db.Tx) error {
+			for _, ctx := range []context.Context{w.ctx, tx.Context()} {
+				w.expect(gift(ctx, "a"), errors.ErrUnsupported)
+				w.expect(w.note.Enqueue(ctx, "a"), errors.ErrUnsupported)
+				w.expect(w.sum.Start(ctx, "a", 0), errors.ErrUnsupported)
+				w.expect(addend.Send(ctx, w.sum.Of("a"), 7), errors.ErrUnsupported)
+				w.expect(w.c.Service(0).DB.Update(ctx, nil), errors.ErrUnsupported)
+			}
+			return nil
+		}), nil)
+		w.expectBoth("a", 0)
 
+		// The work of a turn commits with that, so it only needs the outcome.
 		unknown := func(ctx context.Context, tag string, s silence) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
@@ -75,14 +81,17 @@ func TestTxOfAnotherDatabase(t *testing.T) {
 				return errors.Join(w.increment(tx), w.both(tx.Context(), tag))
 			})
 		}
-		w.expect(unknown(w.ctx, "applied", silence{true, 3 * time.Second}), nil)
+		inTurn := func(tag string, s silence, want error) {
+			<-goCall(w.ctx, orders.Of("a"), handle(t, tag, func(_ *Order, self *banyan.Self) error {
+				w.expect(unknown(self, tag, s), want)
+				return nil
+			}))
+		}
+		inTurn("applied", silence{true, 3 * time.Second}, nil)
 		w.expectBoth("applied", 1)
-		w.expect(unknown(w.ctx, "lost", silence{false, 3 * time.Second}), db.ErrUnknown)
+		inTurn("lost", silence{false, 3 * time.Second}, db.ErrUnknown)
 		w.expectBoth("lost", 0)
 		w.expectLogged("was not stored", 0)
-		w.expect(unknown(w.ctx, "in doubt", silence{true, time.Minute}), db.ErrUnknown)
-		w.expectBoth("in doubt", 0)
-		w.expectLogged("was not stored", 1)
 
 		ignored := handle(t, "ignored", func(_ *Order, self *banyan.Self) error {
 			_ = unknown(self, "turn", silence{true, time.Minute})
@@ -91,5 +100,8 @@ func TestTxOfAnotherDatabase(t *testing.T) {
 		if err := <-goCall(w.ctx, orders.Of("a"), ignored); err == nil {
 			t.Error("the turn has committed without its work")
 		}
+		w.c.Pass(time.Minute)
+		w.expectBoth("turn", 0)
+		w.expectLogged("was not stored", 1)
 	})
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -20,8 +19,6 @@ import (
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/workflow"
 )
-
-const nestedWarning = "nested Update commits on its own"
 
 func TestTxWorkTakesEffectOnce(t *testing.T) {
 	runTxWorld(t, 3, func(w *txWorld) {
@@ -53,7 +50,6 @@ func TestTxWorkTakesEffectOnce(t *testing.T) {
 			return nil
 		}))
 		w.expectBoth("goroutines", 4)
-		w.expectLogged(nestedWarning, 0)
 	})
 }
 
@@ -450,28 +446,95 @@ func TestTxWorkFollowsItsContext(t *testing.T) {
 	})
 }
 
-func TestTxWarnsOfNestedUpdate(t *testing.T) {
+func TestOuterContextJoinsTx(t *testing.T) {
 	runTxWorld(t, 1, func(w *txWorld) {
 		credit := func(tx *db.Tx) error { return db.Add(tx, w.rows, "credit", 1) }
+		expectCredit := func(want int) error {
+			return w.db.View(w.ctx, func(tx *db.Tx) error {
+				if n, err := w.rows.Get(tx, "credit"); n != want {
+					return fmt.Errorf("credited %d times, %v; want %d", n, err, want)
+				}
+				return nil
+			})
+		}
 		w.tenAtOnce(w.ctx, func(tx *db.Tx) error {
 			tx.OnCommit(func() { w.expect(w.db.Update(w.ctx, credit), nil) })
-			return errors.Join(w.db.Update(tx.Context(), credit), gift(w.ctx, "internal"))
+			return errors.Join(w.db.Update(w.ctx, credit), w.both(w.ctx, "ten"))
 		})
-		w.expectLogged(nestedWarning, 0)
+		w.expectBoth("ten", 10)
+		must(t, expectCredit(20))
 
-		_, file, line, _ := runtime.Caller(0)
-		nested := func(context.Context) error { return w.db.Update(w.ctx, credit) }
-		w.declined(w.ctx, nested)
-		w.declined(w.ctx, nested)
-		w.expectLogged(nestedWarning, 1)
-		w.expectLogged(fmt.Sprintf("%s:%d", file, line+1), 1)
-		w.expectLogged("pass it tx.Context()", 1)
-		must(t, w.db.View(w.ctx, func(tx *db.Tx) error {
-			if n, err := w.rows.Get(tx, "credit"); n != 22 {
-				return fmt.Errorf("credited %d times, %v; want 22", n, err)
-			}
-			return w.db.Update(w.ctx, w.increment)
+		must(t, w.onlyOnce(w.ctx, func(context.Context) error {
+			w.declined(w.ctx, func(context.Context) error { return w.both(w.ctx, "undone") })
+			return errors.Join(w.db.Update(w.ctx, credit), expectCredit(21),
+				w.sum.Start(w.ctx, "a", 0), addend.Send(w.ctx, w.sum.Of("a"), 7))
 		}))
-		w.expectLogged(nestedWarning, 2)
+		w.expectBoth("undone", 0)
+		w.expectSum("a", 7)
+		must(t, expectCredit(21))
+
+		// The context of a transaction that has committed is an ordinary one.
+		must(t, w.db.Update(w.ctx, func(tx *db.Tx) error {
+			tx.OnCommit(func() {
+				w.expect(w.onlyOnce(w.ctx, func(context.Context) error { return w.both(tx.Context(), "later") }), nil)
+			})
+			return nil
+		}))
+		w.expectBoth("later", 1)
+
+		w.expect(w.db.View(w.ctx, func(*db.Tx) error { return w.db.Update(w.ctx, credit) }), db.ErrReadOnly)
+		w.expect(w.db.View(w.ctx, func(*db.Tx) error { return errors.Join(w.both(w.ctx, "view"), errDeclined) }), errDeclined)
+		w.expectBoth("view", 0)
+	})
+}
+
+// A callee has its own goroutine, and Banyan's own transactions do not join that of the caller.
+func TestCallInTxDoesNotJoinIt(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		m := handle(t, "callee", func(_ *Order, self *banyan.Self) error { return w.both(self, "callee") })
+		w.declined(w.ctx, func(context.Context) error {
+			_, err := db.NewTable[string, int](w.ctx, w.db, "made_inside")
+			_, failed := banyan.Call(w.ctx, orders.Of("a"), m)
+			_, found, unread := orders.Peek(w.ctx, "other")
+			if found {
+				t.Error("found an entity that does not exist")
+			}
+			return errors.Join(err, failed, unread)
+		})
+		w.expectBoth("callee", 1)
+	})
+}
+
+func TestOwnContextJoinsTurn(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		turn := func(tag string, result error) error {
+			return <-goCall(w.ctx, orders.Of("a"), handle(t, tag, func(_ *Order, self *banyan.Self) error {
+				ctx, cancel := context.WithCancel(self.Context())
+				defer cancel()
+				return errors.Join(result, w.both(ctx, tag), w.sum.Start(ctx, tag, 0),
+					addend.Send(ctx, w.sum.Of(tag), 7, place.Once("k")), addend.Send(ctx, w.sum.Of(tag), 7, place.Once("k")),
+					w.onlyOnce(self, func(context.Context) error { return w.both(self, tag) }),
+					w.db.View(ctx, func(*db.Tx) error { return w.both(ctx, tag) }))
+			}))
+		}
+		w.expect(turn("kept", nil), nil)
+		w.expectBoth("kept", 3)
+		w.expectSum("kept", 7)
+		w.expect(turn("undone", errDeclined), errDeclined)
+		w.expectBoth("undone", 0)
+		_, err := w.sum.Of("undone").Get(w.ctx)
+		w.expect(err, workflow.ErrNotFound)
+	})
+}
+
+func TestReplyWithoutSenderFails(t *testing.T) {
+	runTxWorld(t, 1, func(w *txWorld) {
+		replied := make(chan error, 1)
+		w.body = func(ctx context.Context) error {
+			replied <- place.Reply(ctx, Gift{"reply"})
+			return nil
+		}
+		must(t, w.work.Enqueue(w.ctx, ""))
+		w.expect(<-replied, place.ErrNoSender)
 	})
 }

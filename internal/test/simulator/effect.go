@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan"
@@ -84,7 +85,18 @@ const unreadSignals = "that it has not awaited"
 // performVia performs an op with the context that it asks for.
 func (a actor) performVia(op *Op, t token) error {
 	self := a.self
-	if op.Via == ViaSelf || self == nil {
+	if self == nil {
+		return a.perform(op, t).err
+	}
+	if op.Via == ViaSelf {
+		// The oracles must not be able to tell self.Context() from self.
+		if op.joinsTurn() && !op.keyed() && op.ID%2 == 0 && traitsOf(a.execution.process).posts {
+			carried, err := banyan.Carried(a.ctx)
+			if err != nil {
+				return err
+			}
+			a.ctx = banyan.WithCarried(self.Context(), carried)
+		}
 		return a.perform(op, t).err
 	}
 	a.self = nil
@@ -92,7 +104,11 @@ func (a actor) performVia(op *Op, t token) error {
 		a.ctx = ctx
 		return a.perform(op, t).err
 	}
-	switch op.Via {
+	via := op.Via
+	if via == ViaContext && op.joinsTurn() { // only another goroutine can cause it outside the turn
+		via = ViaGoroutine
+	}
+	switch via {
 	case ViaGoroutine:
 		var done banyan.Latch
 		result := make(chan error, 1)
@@ -120,6 +136,11 @@ func (a actor) performVia(op *Op, t token) error {
 		return <-result
 	}
 	return perform(self.Context())
+}
+
+// joinsTurn reports whether the op commits with the turn if a handler performs it with self.Context().
+func (o *Op) joinsTurn() bool {
+	return slices.Contains([]Verb{Post, Enqueue, Start, Signal, Cancel}, o.Do) && !o.has(Transacted) && !o.has(InTx)
 }
 
 // perform causes a token, and records that.
@@ -264,7 +285,7 @@ func (a actor) post(to process, key string, op *Op, m Message) error {
 		opts = append(opts, a.key(op, m.Token))
 	}
 	if !op.has(InTx) {
-		if placeInternals.InTurn(a.ctx) != (a.self != nil) {
+		if placeInternals.InTurn(placeInternals.JoinTurn(a.ctx)) != (a.self != nil) {
 			return fmt.Errorf("place.InTurn is wrong for %v", op)
 		}
 		return to.post(a.ctx, key, m, opts...)

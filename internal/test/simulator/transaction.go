@@ -43,7 +43,9 @@ func (a actor) transact(e *effect, m Message) error {
 			return err
 		}
 		inside := a
-		inside.ctx = tx.Context()
+		if e.op.ID%2 == 0 { // the context that was passed to Update must join too
+			inside.ctx = tx.Context()
+		}
 		if _, err := inside.cause(e, m); err != nil {
 			return err
 		}
