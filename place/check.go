@@ -25,12 +25,10 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 	if err := c.db.OpenSchemas(ctx); err != nil {
 		return 0, err
 	}
-	placed = unbundled(placed)
-	for _, x := range placed {
-		if k, ok := x.(interface{ kind() *entityKind }); ok {
-			c.kinds = append(c.kinds, k.kind().d.name)
-		}
+	if err := c.names(newNaming(c.db, placed)); err != nil {
+		return 0, err
 	}
+	placed = unbundled(placed)
 	for _, x := range placed {
 		switch x := x.(type) {
 		case interface{ kind() *entityKind }:
@@ -51,31 +49,23 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 			return c.checked, err
 		}
 	}
-	return c.checked, c.undeclared()
+	return c.checked, nil
 }
 
-var errUndeclared = errors.New("it has stored entities, but this build does not declare it: if the kind was renamed, " +
-	"all its keys read as absent under the new name")
-
-// undeclared warns of the stored kinds that the build lacks.
-func (c *checker) undeclared() error {
-	kinds, err := userKinds(c.ctx, c.db)
-	if err != nil {
-		return err
+// names reports the stored kinds and processes that the build lacks. Only a rename is a problem.
+func (c *checker) names(n *naming) error {
+	if err := n.checkRetired(); err != nil {
+		c.report(placehook.Finding{Name: "place.Retire", Whole: true, Err: err})
 	}
-	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return slices.Contains(c.kinds, kind) })
-	kinds, err = withEntities(c.ctx, c.db, kinds)
-	for _, kind := range kinds {
-		c.report(placehook.Finding{Name: kind, Whole: true, Warning: true, Err: errUndeclared})
-	}
-	return err
+	return n.eachLacked(c.ctx, true, func(name string, renamed bool, why error) {
+		c.report(placehook.Finding{Name: name, Whole: true, Warning: !renamed, Err: why})
+	})
 }
 
 type checker struct {
 	ctx     context.Context
 	db      *store.DB
 	report  func(placehook.Finding)
-	kinds   []string
 	checked int
 }
 

@@ -46,7 +46,8 @@ type declaration struct {
 	logs         []*logType
 	indexes      []*index
 
-	parts []Placed // not nil for a Bundle, which has nothing else
+	parts   []Placed // not nil for a Bundle, which has nothing else
+	retires string   // of Retire, which is an empty Bundle
 
 	isShard bool // of the children of the tree behind Entities
 

@@ -11,13 +11,14 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// UndeclaredKinds returns the kinds that have stored entities, and that no running node declares. It fails if it needs
-// the answer of a node that gives none.
+// UndeclaredKinds returns the kinds that have stored entities, that no running node declares, and that this node has
+// not retired. It fails if it needs the answer of a node that gives none.
 func (internals) UndeclaredKinds(ctx context.Context, p *Placer) ([]string, error) {
 	kinds, err := userKinds(ctx, p.store)
 	if err != nil {
 		return nil, err
 	}
+	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return slices.Contains(p.retired, kind) })
 	dropDeclared := func(list []EntityFigures) {
 		for _, declared := range list {
 			kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == declared.Kind })

@@ -143,7 +143,7 @@ var reserved = []string{
 	"it does not speak Banyan's gossip protocol",
 	"it has another secret",
 	"it has run, but its result cannot be stored",
-	"it has stored entities, but this build does not declare it: if the kind was renamed, all its keys read as absent under the new name",
+	"it has stored states, but this build does not declare it: if that is intended, declare place.Retire",
 	"it is nil",
 	"it is not an option of any kind: pass it to place.Entities",
 	"it is this node itself",

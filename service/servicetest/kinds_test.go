@@ -30,10 +30,9 @@ func init() { banyan.RegisterCall[fillBasket]("%fill_basket") }
 
 func newBasket(context.Context, *banyan.Self) (*basket, error) { return &basket{}, nil }
 
-func TestRenamedKindRaisesAlarm(t *testing.T) {
+func TestUndeclaredKindRaisesAlarm(t *testing.T) {
 	baskets := place.Entities("basket", newBasket, place.Transactional(), place.Shards(4))
 	unused := place.Entities("unused", newBasket, place.Transactional(), place.Shards(4))
-	renamed := place.Entities("trolley", newBasket, place.Transactional(), place.Shards(4))
 	expiring := place.Entities("basket", newBasket, place.Transactional(), place.Shards(4), place.ExpireAfter(time.Minute))
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		if _, err := banyan.Call(c.On(0), baskets.Of("ann"), fillBasket{}); err != nil {
@@ -45,7 +44,7 @@ func TestRenamedKindRaisesAlarm(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		update(0, renamed)
+		update(0, unused)
 		monitor := sysmon.Start(c.Service(0).Node)
 		ctx, cancel := context.WithCancel(c.On(0))
 		defer cancel()
@@ -64,21 +63,31 @@ func TestRenamedKindRaisesAlarm(t *testing.T) {
 			}
 		}
 		expect("during the update")
-		update(1, renamed)
-		update(2, renamed)
+		update(1, unused)
+		update(2, unused)
 		expect("after the update", "basket")
 
 		var warned []string
-		_, err := friend.Of[place.Placer]().CheckStates(ctx, c.Service(0).DB, []place.Placed{renamed},
+		_, err := friend.Of[place.Placer]().CheckStates(ctx, c.Service(0).DB, []place.Placed{unused},
 			func(f placehook.Finding) { warned = append(warned, f.Name) })
 		if err != nil || !slices.Equal(warned, []string{"basket"}) {
 			t.Errorf("-check-state warns of %q, error %v", warned, err)
 		}
 
-		update(2, renamed, expiring)
+		update(0, unused, place.Retire("basket"))
+		if kinds, err := friend.Of[place.Placer]().UndeclaredKinds(c.On(0), c.Service(0).Placer); len(kinds) > 0 || err != nil {
+			t.Errorf("got %q, %v for a retired kind", kinds, err)
+		}
+		update(0, unused)
+		cancel()
+		monitor = sysmon.Start(c.Service(0).Node)
+		ctx, cancel = context.WithCancel(c.On(0))
+		defer cancel()
+		go friend.Of[service.Service]().Watch(ctx, c.Service(0), monitor)
+		update(2, unused, expiring)
 		expect("while one node declares it")
 		c.Pass(10 * time.Minute)
-		update(2, renamed)
+		update(2, unused)
 		expect("after its entities have expired")
 	}, baskets, unused)
 }

@@ -26,14 +26,14 @@ func (d *DB) RecordedKinds(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// HasEntities reports whether a kind of RecordedKinds has a stored entity. It reads at most one of each shard.
+// HasEntities reports whether a kind has a stored entity. It reads at most one of each shard.
 func (d *DB) HasEntities(ctx context.Context, kind string) (bool, error) {
 	var row kindRow
 	err := d.view(ctx, func(tx *db.Tx) (err error) {
 		row, err = tablesOf(d).kinds.Get(tx, kind)
 		return err
 	})
-	if err != nil {
+	if err != nil || !row.InDB {
 		return false, err
 	}
 	s := &Space{d: d, name: kind, shards: row.Shards}

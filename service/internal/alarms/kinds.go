@@ -77,7 +77,8 @@ func (w *kindWatch) check(ctx context.Context) ([]sysmon.Reading, error) {
 		list = append(list, sysmon.Reading{Kind: kindUndeclared, On: kind, Over: true,
 			Text: fmt.Sprintf("the kind %q has stored entities, but no running node declares it", kind),
 			Advice: "If it was renamed, its keys read as absent under the new name: deploy the old name again. The data " +
-				"is intact. To delete it, declare the kind with place.ExpireAfter until it has no keys."})
+				"is intact. To delete it, declare the kind with place.ExpireAfter until it has no keys. To keep it, declare " +
+				"place.Retire."})
 	}
 	w.clean.Store(len(list) == 0)
 	return list, nil

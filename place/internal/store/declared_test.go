@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"os"
+	"reflect"
+	"testing"
+)
+
+func TestDeclaredSample(t *testing.T) {
+	data, err := os.ReadFile("testdata/declared.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Declared{"shop@a", []string{"web"}, []string{SchemaOwner("cart", true), SchemaOwner("scheduler", false)}}
+	if got, err := parseDeclared(Schema{Data: data}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
