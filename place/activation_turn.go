@@ -369,7 +369,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
-			index, err = a.d.indexEntries(a.state)
+			index, err = a.kind.indexEntries(a.state)
 			if err != nil && (force || a.saved.changed()) {
 				return false, refusedChange{err}
 			}

@@ -298,7 +298,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	r := *a.record
 	r.Reminders = a.reminders.all()
 	r.Version, r.Data, r.Tables = c.version, c.Data, c.Tables
-	r.Index, err = a.d.indexEntries(state.value)
+	r.Index, err = a.kind.indexEntries(state.value)
 	if err != nil {
 		return err
 	}

@@ -28,13 +28,15 @@ type localKind struct {
 	format   *format      // likewise
 	known    knownEntities
 	figures  kindFigures
-	dueSlots chan struct{}          // see dueStarts
-	indexes  []string               // their ids
-	watched  sync.Map               // store.Part to *watchedKeys, for the shards that run here
-	running  sync.Map               // store.Part to *shard, likewise
-	pristine atomic.Pointer[[]byte] // see startsAlike
-	absent   absentReads
-	errors   errorLog
+	dueSlots chan struct{} // see dueStarts
+	indexes  []string      // their ids
+	// generations has the stored ids of the indexes by their own: see index_change.go.
+	generations map[string]string
+	watched     sync.Map               // store.Part to *watchedKeys, for the shards that run here
+	running     sync.Map               // store.Part to *shard, likewise
+	pristine    atomic.Pointer[[]byte] // see startsAlike
+	absent      absentReads
+	errors      errorLog
 
 	coverages coverageReads
 

@@ -275,7 +275,7 @@ func (b backupRecord) index(ctx context.Context, l *localKind) (entries []store.
 	}
 	state, err := l.decode(ctx, b.State)
 	if err == nil {
-		entries, err = l.kind.d.indexEntries(state.value)
+		entries, err = l.indexEntries(state.value)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidState, err)

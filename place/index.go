@@ -35,12 +35,13 @@ type Hit[V cmp.Ordered] struct {
 // index is a KeyIndex without its types.
 type index struct {
 	name string
-	// id names its rows. It has the sort of value, so that changing that builds a new index.
+	// id names its rows, with a generation: see index_change.go.
+	// It has the sort of value, so that changing that builds a new index.
 	id       string
 	state    reflect.Type
 	evaluate func(state any) (value string, listed bool)
 	show     func(value string) string // of a unique one
-	function string                    // likewise: see functionName
+	function string                    // see functionName
 	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
 	kinds []*entityKind
 }
@@ -64,10 +65,12 @@ const (
 // one kind, and needs a name of 1 to 64 bytes that is unique within that kind.
 //
 // An index that is added to a kind with stored entities is built in the background, from the states that
-// [Kind.Peek] returns. Until it is complete, queries fail with [ErrIndexIncomplete]. If you change what the
-// function returns for a state, give the index a new name.
+// [Kind.Peek] returns. Until it is complete, queries fail with [ErrIndexIncomplete]. The same happens if
+// a new build changes what the function returns, as far as a sample of the stored states shows. If the change affects
+// only a few of many entities, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
+	x.function = functionName(reflect.ValueOf(of))
 	x.evaluate = func(state any) (string, bool) {
 		v, listed := of(state.(S))
 		if !listed {
@@ -225,17 +228,25 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 // indexEntries evaluates the indexes on a state.
 func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err error) {
 	for _, x := range d.indexes {
-		e := store.IndexEntry{Index: x.id}
-		if p := guard.Call(func() { e.Value, e.Listed = x.evaluate(state) }); p != nil {
-			return nil, fmt.Errorf("the function of index %q failed: %v", x.name, p.Value)
-		}
-		if len(e.Value) > store.MaxIndexValue {
-			return nil, fmt.Errorf("the value for index %q has %d bytes, and the limit is %d: index a prefix or a hash",
-				x.name, len(e.Value), store.MaxIndexValue)
+		e, err := x.entry(state)
+		if err != nil {
+			return nil, err
 		}
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+func (x *index) entry(state any) (store.IndexEntry, error) {
+	e := store.IndexEntry{Index: x.id}
+	if p := guard.Call(func() { e.Value, e.Listed = x.evaluate(state) }); p != nil {
+		return e, fmt.Errorf("the function of index %q failed: %v", x.name, p.Value)
+	}
+	if len(e.Value) > store.MaxIndexValue {
+		return e, fmt.Errorf("the value for index %q has %d bytes, and the limit is %d: index a prefix or a hash",
+			x.name, len(e.Value), store.MaxIndexValue)
+	}
+	return e, nil
 }
 
 // completeIndexes saves the entries that the loaded record lacks. A state that cannot be indexed still starts, so that
@@ -252,7 +263,7 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 		decoded, err = a.kind.decode(ctx, stored)
 	}
 	if err == nil {
-		r.Index, err = a.d.indexEntries(decoded.value)
+		r.Index, err = a.kind.indexEntries(decoded.value)
 	}
 	if err != nil {
 		logqueue.Of(a.tenure.p.node).Error("entity cannot be indexed", "name", a.name, "error", err,

@@ -32,6 +32,8 @@ type Column[S any] struct {
 	columnType
 	value  func(S) string
 	filter func(S) bool
+	// function is the name of the user's: see functionName.
+	function string
 }
 
 type columnType struct {
@@ -47,12 +49,14 @@ func Desc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, true)
 
 // Where returns a filter for [IndexBy]: the index includes only the entities for which listed returns true. A
 // filter does not affect the order, and does not count as a column in the prefix of [PageIndex.Page].
-func Where[S any](listed func(S) bool) Column[S] { return Column[S]{filter: listed} }
+func Where[S any](listed func(S) bool) Column[S] {
+	return Column[S]{filter: listed, function: functionName(reflect.ValueOf(listed))}
+}
 
 func columnOf[S any, V Sortable](of func(S) V, descending bool) Column[S] {
 	sort, _ := encodeColumn(reflect.ValueOf(*new(V)))
 	t := columnType{sort, descending}
-	return Column[S]{columnType: t, value: func(state S) string {
+	return Column[S]{columnType: t, function: functionName(reflect.ValueOf(of)), value: func(state S) string {
 		v := reflect.ValueOf(of(state))
 		if v.CanFloat() && isNaN(v.Float()) {
 			panic("the value is NaN")
@@ -123,11 +127,13 @@ type Row[S any] struct {
 // The column values of an entity can total 512 bytes. The rules of [Index] apply to the kind and to the column
 // functions. Use Index only if you need to query a range of values.
 //
-// Changing the types or directions of the columns rebuilds the index. For any other change, give it a new name.
+// Changing the types or directions of the columns rebuilds the index. So does a change of their functions, as
+// for Index.
 func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 	columns = slices.Clone(columns)
 	p := &PageIndex[S]{x: &index{name: name, id: name + ":", state: reflect.TypeFor[S]()}}
 	for _, c := range columns {
+		p.x.function += c.function + " "
 		if c.value == nil {
 			continue
 		}
@@ -268,7 +274,7 @@ func (l *localKind) loadRows(ctx context.Context, m rowsQuery, found []store.Pos
 		}
 		list, err := l.space.PeekAll(ctx, keys, l.partOf, true)
 		for i := 0; i < len(list) && err == nil && size < maxPageSize; i, done = i+1, done+1 {
-			r, listed := list[i].Record, store.IndexEntry{Index: m.Index, Listed: true, Value: found[done].Name}
+			r, listed := list[i].Record, store.IndexEntry{Index: l.storedIndex(m.Index), Listed: true, Value: found[done].Name}
 			err = list[i].Err
 			if err != nil || !slices.Contains(r.Index, listed) || l.expired(r) { // it has changed meanwhile
 				continue
@@ -312,7 +318,7 @@ func (l *localKind) cursorCipher(ctx context.Context, m rowsQuery) (cipher.AEAD,
 		return nil, nil, err
 	}
 	aead, err := cipher.NewGCMWithRandomNonce(block)
-	return aead, fmt.Appendf(nil, "%q %q %q", m.Kind, m.Index, m.Prefix), err
+	return aead, fmt.Appendf(nil, "%q %q %q", m.Kind, l.storedIndex(m.Index), m.Prefix), err
 }
 
 func (l *localKind) sealCursor(ctx context.Context, m rowsQuery, at store.Position) (string, error) {

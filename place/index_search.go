@@ -91,7 +91,7 @@ func (l *localKind) search(ctx context.Context, m rowsQuery, search indexSearch)
 		return rowsPage{}, err
 	}
 	m.Prefix = fmt.Appendf(nil, "%q", search) // binds the cursors to the search
-	s := searcher{indexSearch: search, l: l, index: m.Index, limit: m.Limit}
+	s := searcher{indexSearch: search, l: l, index: l.storedIndex(m.Index), limit: m.Limit}
 	for _, value := range search.Values {
 		_, encoded := encodeColumn(reflect.ValueOf(value))
 		s.ranges = append(s.ranges, encoded)

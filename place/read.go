@@ -250,7 +250,7 @@ func (l *localKind) declaration() *declaration { return l.kind.d }
 
 // checkDeclared refuses the query of a client for an index that this node does not have.
 func (l *localKind) checkDeclared(index string) error {
-	if !slices.Contains(l.indexes, index) {
+	if !slices.Contains(l.indexes, l.storedIndex(index)) {
 		return unknownKindError(fmt.Sprintf("%s does not declare it; its indexes are %q", l.p.node.Name(), l.indexes))
 	}
 	return nil
@@ -268,6 +268,7 @@ func (l *localKind) list(ctx context.Context, q store.Query) (store.Page, error)
 	if err := l.kind.d.checkReadable(); err != nil {
 		return store.Page{}, err
 	}
+	q.Index = l.storedIndex(q.Index)
 	return l.space.List(ctx, q)
 }
 

@@ -45,7 +45,6 @@ type UniqueIndex[V cmp.Ordered] struct{ x *index }
 func Unique[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *UniqueIndex[V] {
 	x := Index(name, of).x
 	x.id += store.UniqueMark
-	x.function = functionName(of)
 	x.show = func(value string) string { return fmt.Sprint(decodeOrdered[V](value)) }
 	return &UniqueIndex[V]{x}
 }

@@ -51,14 +51,14 @@ var executableID = sync.OnceValue(func() []byte {
 })
 
 // functionName tells functions of one executable apart, as in a test that has two builds.
-func functionName[S, V any](f func(S) (V, bool)) string {
-	return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
-}
+func functionName(f reflect.Value) string { return runtime.FuncForPC(f.Pointer()).Name() }
 
-// functionID identifies the function of a unique index in this executable.
+const functionIDSize = 16
+
+// functionID identifies the function of an index in this executable.
 func (x *index) functionID() []byte {
 	sum := sha256.Sum256(slices.Concat(executableID(), []byte(x.function)))
-	return sum[:16]
+	return sum[:functionIDSize]
 }
 
 // uniqueBuilds returns the functions of the kind's unique indexes for store.DB.RecordSchemas.
@@ -132,6 +132,11 @@ func (l *localKind) sample(ctx context.Context, visit func(store.Stored)) error 
 	if err != nil {
 		return err
 	}
+	return l.sampleKeys(ctx, keys, visit)
+}
+
+// sampleKeys calls visit for the records of keys, up to maxSampleSize.
+func (l *localKind) sampleKeys(ctx context.Context, keys []string, visit func(store.Stored)) error {
 	size := 0
 	for batch := range slices.Chunk(keys, peekBatch) {
 		records, err := l.space.PeekAll(ctx, batch, l.partOf, true)
