@@ -184,7 +184,10 @@ func TestRenamedStepInDoubtParks(t *testing.T) {
 	before := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) {
 		return workflow.Step(r, "pay", pending, "pay", workflow.Undo(w.undo))
 	})
-	after := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) { return "paid", w.steps(r, "pay2") })
+	after := workflow.Define("flow", func(r *workflow.Run, _ int) (string, error) {
+		r.Has("pay") // else it parks before the new step
+		return "paid", w.steps(r, "pay2")
+	})
 	runCluster(t, 1, func(c *servicetest.Cluster) {
 		run := before.Of("a")
 		must(t, before.Start(c.On(0), "a", 0))

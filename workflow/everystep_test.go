@@ -50,6 +50,7 @@ func (a *agency) build(first ...string) []any {
 	})
 	return []any{servicetest.FewShards(), wallets, hotel, workflow.Define("trip", func(r *workflow.Run, _ int) (price int, _ error) {
 		for _, name := range first {
+			r.Has(name) // old runs take a step that is new to them
 			var opts []workflow.StepOption
 			if name == "flight" {
 				opts = append(opts, workflow.Undo(a.cancel))
@@ -58,6 +59,8 @@ func (a *agency) build(first ...string) []any {
 				return 0, err
 			}
 		}
+		r.Has("fax") // and continue without one that has been removed
+		r.Has("flight")
 		ann := wallets.Of("ann")
 		err := workflow.Parallel(r, func(r *workflow.Run) error {
 			_, err := workflow.Child(r, "hotel", hotel, "hotel", workflow.Undo(a.cancel))
@@ -142,6 +145,7 @@ func TestEveryDeployFindsRenamedStep(t *testing.T) {
 		var trip agency
 		build := func(name string) []any {
 			return []any{servicetest.FewShards(), workflow.Define("trip", func(r *workflow.Run, _ int) (int, error) {
+				r.Has(name) // a check that is ignored keeps the run from being parked
 				if _, err := workflow.Step(r, name, trip.book, "flight"); err != nil {
 					return 0, err
 				}

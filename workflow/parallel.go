@@ -34,6 +34,7 @@ func Parallel(r *Run, branches ...func(*Run) error) error {
 	inner.group = all.fork(r.group, len(branches))
 
 	errs := make([]error, len(branches))
+	replayed := make([]atomic.Int64, len(branches))
 	var stopped atomic.Bool
 	var running sync.WaitGroup
 	for i, f := range branches {
@@ -47,9 +48,15 @@ func Parallel(r *Run, branches ...func(*Run) error) error {
 			}
 			all.join(inner.group)
 		}
-		running.Go(func() { inner.branch(run, ended) })
+		own := inner
+		own.replayed = &replayed[i]
+		own.replayed.Store(r.replayed.Load())
+		running.Go(func() { own.branch(run, ended) })
 	}
 	running.Wait()
+	for i := range replayed {
+		r.replayed.Store(max(r.replayed.Load(), replayed[i].Load()))
+	}
 	if stopped.Load() {
 		r.stop()
 	}
@@ -78,6 +85,8 @@ type branches struct {
 	// busy counts the branches that are neither blocked nor in Parallel.
 	busy    int
 	blocked map[string]blockedBranch // by the name of the step
+	// checking counts the busy branches that are in awaitReplay.
+	checking int
 	// queued has the branches that wait for a permit. They count as busy.
 	queued map[*queuedBranch]bool
 	// suspended means that no branch may block any more.

@@ -36,8 +36,14 @@ type pass struct {
 	mode     mode
 	branches *branches
 
-	mu       sync.Mutex // a leaf
-	seen     map[string]bool
+	mu   sync.Mutex // a leaf
+	seen map[string]bool
+	// These are for late_step.go. unreached has the stored steps that are not in seen.
+	unreached      map[string]storedStep
+	enclosing      []span // of the steps that were replayed since the last check
+	asked          map[string]bool
+	trustsBranches bool
+
 	refusals int
 	over     bool // a goroutine that has outlived the pass must begin no step
 }
@@ -50,9 +56,10 @@ const (
 
 // call runs f in a pass of its own. The result is zero unless f has returned.
 func (x *execution) call(m mode, f func(*Run) outcome) outcome {
-	p := &pass{mode: m, branches: newBranches(x), seen: map[string]bool{}}
+	p := &pass{mode: m, branches: newBranches(x), seen: map[string]bool{}, asked: map[string]bool{}}
+	p.unreached = x.journal.storedSteps()
 	defer p.end()
-	r := Run{x: x, pass: p}
+	r := Run{x: x, pass: p, replayed: new(atomic.Int64)}
 	done := make(chan struct{})
 	var result outcome
 	go r.branch(func(r *Run) { result = f(r) }, func(bool) { close(done) })
@@ -96,6 +103,7 @@ func (p *pass) see(name string) (before int, twice bool) {
 	defer p.mu.Unlock()
 	before, twice = len(p.seen), p.seen[name]
 	p.seen[name] = true
+	delete(p.unreached, name)
 	return before, twice
 }
 

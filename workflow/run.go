@@ -20,7 +20,9 @@ type Run struct {
 	// stopped is shared by the Runs of one branch. Once it is set, deferred functions must not begin steps.
 	stopped *atomic.Bool
 	// inStep is shared likewise. It is set while the function of a step runs.
-	inStep   *atomic.Bool
+	inStep *atomic.Bool
+	// replayed is shared likewise. It is one more than the Number of the last stored step that the branch has reached.
+	replayed *atomic.Int64
 	prefix   string
 	shielded bool
 	undoing  bool   // see forUndos
@@ -47,9 +49,14 @@ func (r *Run) WithoutCancel() *Run {
 	return &shielded
 }
 
-// Has reports whether the run has already started a step with the given name in r's scope. When you remove a step
-// from a workflow, keep it under a check of Has, so that older runs can still undo it.
+// Has reports whether the run has already started a step with the given name in r's scope. Use it to change a workflow
+// that has unfinished runs.
+//
+// A new or renamed step parks a run that has already begun a later step, unless the function has first asked Has about
+// the new step or a later one. When you remove a step, keep it under a check of Has, so that older runs can still undo
+// it.
 func (r *Run) Has(name string) (ok bool) {
+	r.pass.noteAsked(r.prefix+name, r.group != nil)
 	_, ok = r.x.journal.get(r.prefix + name)
 	return ok
 }
@@ -144,6 +151,9 @@ func (r *Run) enter(name string, kind stepKind) entry {
 		if e.Kind != kind {
 			r.fault("step %q was a %s and is now a %s: give the new one another name", name, e.Kind, kind)
 		}
+		if !r.undoing {
+			r.noteReplayed(e)
+		}
 		return e
 	}
 
@@ -164,6 +174,7 @@ func (r *Run) enter(name string, kind stepKind) entry {
 		return entry{State: stepDone}
 	case !r.undoing:
 		r.checkNew(name, before)
+		r.checkNotLate(name)
 	}
 	return entry{Name: name, Kind: kind, Started: now(), Since: now(), Shielded: r.shielded}
 }

@@ -343,9 +343,29 @@ func TestDeploys(t *testing.T) {
 		cancel           bool
 		problem, effects string
 	}{
-		{"added, removed and reordered", steps("b", "new"), false, "", "a b new"},
+		{"added, removed and reordered", build(func(r *workflow.Run) error {
+			r.Has("new")
+			return w.steps(r, "b", "new")
+		}), false, "", "a b new"},
+		{"removed", steps("b"), false, "", "a b"},
+		{"reordered", steps("b", "a"), false, "", "a b"},
+		{"added", steps("a", "new", "b"), false, `step "new" is new, but the run has already begun the later step "b"`, "a b"},
+		{"renamed", steps("a", "c"), false, `step "c" is new`, "a b"},
+		{"added after a check of an earlier step", build(func(r *workflow.Run) error {
+			r.Has("a")
+			return w.steps(r, "a", "new", "b")
+		}), false, `step "new" is new`, "a b"},
+		{"added after a check of a later step", build(func(r *workflow.Run) error {
+			r.Has("b")
+			return w.steps(r, "a", "new", "b")
+		}), false, "", "a b new"},
+		{"renamed in a branch", build(func(r *workflow.Run) error {
+			return workflow.Parallel(r, func(r *workflow.Run) error { return w.steps(r, "c") },
+				func(r *workflow.Run) error { return w.steps(r, "b") })
+		}), false, `step "c" is new, but the run has already begun the later step "a"`, "a b"},
 		{"added before a canceled step", steps("new", "b", "a"), true, "", "a b -bB -aA"},
 		{"added step that fails", build(func(r *workflow.Run) error {
+			r.Has("new")
 			if _, err := workflow.Step(r, "new", func(context.Context, int) (int, error) { return 0, place.Permanent(errBroke) }, 0); err != nil {
 				return err
 			}
@@ -384,6 +404,54 @@ func TestDeploys(t *testing.T) {
 			w.expect(t, test.effects)
 		}
 	}, first)
+}
+
+func TestStepOfStepIsNoLaterStep(t *testing.T) {
+	var w world
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		return 0, workflow.Parallel(r, func(r *workflow.Run) error {
+			if err := workflow.Sleep(r, "pause", time.Minute); err != nil {
+				return err
+			}
+			return w.steps(r, "last")
+		}, func(r *workflow.Run) error {
+			_, err := workflow.Step(r, "outer", func(context.Context, int) (int, error) { return 0, w.steps(r, "inner") }, 0)
+			return err
+		})
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		c.Pass(2 * time.Minute)
+		expectStatus(t, c, flow.Of("a"), workflow.Completed, "")
+		w.expect(t, "inner last")
+	}, flow)
+}
+
+// One branch reaches a new step while the other is still being replayed.
+func TestSlowBranchHasNoLaterSteps(t *testing.T) {
+	var w world
+	flow := workflow.Define("flow", func(r *workflow.Run, delay time.Duration) (int, error) {
+		return 0, workflow.Parallel(r, func(r *workflow.Run) error {
+			if _, err := workflow.Await(r, number, 0); err != nil {
+				return err
+			}
+			return w.steps(r, "c")
+		}, func(r *workflow.Run) error {
+			time.Sleep(delay) //lint:sleep virtual time
+			return w.steps(r, "a", "b")
+		})
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		for _, delay := range []time.Duration{time.Second, 10 * time.Second} {
+			run := flow.Of(delay.String())
+			must(t, flow.Start(c.On(0), run.ID, delay))
+			c.Pass(time.Minute)
+			must(t, number.Send(c.On(0), run, 0))
+			c.Pass(delay + time.Second)
+			expectStatus(t, c, run, workflow.Completed, "")
+			w.expect(t, "a b c")
+		}
+	}, flow)
 }
 
 func TestLimits(t *testing.T) {

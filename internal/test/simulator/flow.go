@@ -140,10 +140,26 @@ func (f *flow) sequence(r *workflow.Run, ops []*Op) error {
 	return nil
 }
 
+// varies reports whether the steps of the function depend on the build.
+func (f *flow) varies() bool {
+	for op := range f.w.plan.op(f.token).all() {
+		if op.optional() {
+			return true
+		}
+	}
+	return false
+}
+
 // stepName is the name of every step within its scope, which is its token.
 const stepName = "step"
 
 func (f *flow) perform(r *workflow.Run, op *Op, t token, last Reply) (reply Reply, err error) {
+	if f.varies() { // old runs take the steps that are new to them; any other run must not be parked without this
+		r.Has(stepName)
+		if op.Do == Await {
+			r.Has(string(signalOf(op)))
+		}
+	}
 	if op.has(Revised) && !f.build.Revised && !r.Has(stepName) || f.build.omits(op) {
 		return Reply{}, nil
 	}
