@@ -206,6 +206,11 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 		c.show(os.Stdout)
 		return nil
 	}
+	if p.ownsProgram && c.roles == "" { // a node with a role may declare only a part
+		if err := placeHooks.CheckCrons(p.placed); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
 	if c.checkState != "" {
 		if err := p.checkState(ctx, c.backupSource(c.checkState), os.Stdout); err != nil {
 			return fmt.Errorf("%s: -check-state %s: %w", name, c.checkState, err)

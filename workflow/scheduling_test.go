@@ -313,6 +313,31 @@ func TestJobOptionsThatDoNotApplyAreRefused(t *testing.T) {
 	}
 }
 
+func TestRunWithoutKeyForLimitByParks(t *testing.T) {
+	var w world
+	var fixed atomic.Bool
+	tenant := func(int) string {
+		if !fixed.Load() {
+			panic("no tenant")
+		}
+		return "ann"
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return 0, w.steps(r, "a") },
+		workflow.Jobs(place.LimitBy(tenant, 1)))
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		for _, id := range []string{"canceled", "retried"} {
+			must(t, flow.Start(c.On(0), id, 0))
+			expectStatus(t, c, flow.Of(id), workflow.Parked, "no tenant")
+		}
+		must(t, flow.Of("canceled").Cancel(c.On(0)))
+		expectResult(t, c.On(0), flow, "canceled", 0, workflow.ErrCanceled)
+		fixed.Store(true)
+		must(t, flow.Of("retried").Retry(c.On(0)))
+		expectResult(t, c.On(0), flow, "retried", 0, nil)
+		w.expect(t, "a")
+	}, flow)
+}
+
 // The build that lacks the workflow gives its job up before the run has noticed.
 func TestRunReplacesLostJob(t *testing.T) {
 	var m meter

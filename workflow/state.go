@@ -240,8 +240,10 @@ func (s *state) addJob(self *banyan.Self) error {
 		return nil
 	}
 	tenant, err := d.tenantOf(s.Input)
-	if err != nil { // the run must still be able to compensate, so it gets a job
-		self.Logger().Warn("workflow run has no key for LimitBy", "run", place.Key(self), "error", err)
+	// A run must still be able to compensate. Those without a key share one.
+	if err != nil && !s.Canceled && !s.compensating() {
+		s.park(self, shorten(fmt.Sprintf("the input has no key for LimitBy: fix its function, or cancel the run: %v", err)))
+		return nil
 	}
 	s.Executing = true
 	s.Epoch++
