@@ -129,3 +129,8 @@ func (m *hostedMachine) refuse(err error) {
 		w.refused = fmt.Errorf("the timeout of a saved state machine is a reminder: %w", err)
 	}
 }
+
+// firstWarning reports whether the node has not warned of this mistake in this declaration yet.
+func (a *activation) firstWarning(mistake string, message reflect.Type) bool {
+	return a.tenure.p.localMessages.add(localMessage{problem: fmt.Sprint(mistake, " ", a.d.name, " ", message)})
+}
