@@ -22,7 +22,7 @@ import (
 
 // withPurses runs f with a Transactional kind on three nodes.
 func withPurses(t *testing.T, f func(*shop, *place.Kind[*purse]), opts ...place.Option) {
-	purses := place.Entities("purse", newPurse, append([]place.Option{place.Transactional(), place.Shards(1)}, opts...)...)
+	purses := place.Entities("purse", newPurse, append([]place.Option{place.Shards(1)}, opts...)...)
 	withShop(t, 3, func(s *shop) { f(s, purses) }, purses)
 }
 

@@ -8,6 +8,7 @@ import (
 	"flag"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 
 	"github.com/banyan-go/banyan"
@@ -35,7 +36,7 @@ func declareRunners(of func(*runner) (float64, bool)) (*place.Kind[*runner], *pl
 }
 
 // TestBackupHasIndexes restores a new backup, and a sample of the stored format. The index is read as it was stored:
-// the function of the restoring build lists nothing.
+// after the sample at its start, the function of the restoring build lists nothing.
 func TestBackupHasIndexes(t *testing.T) {
 	runners, _ := declareRunners(func(r *runner) (float64, bool) { return r.Seconds, r.Seconds < 60 })
 	var backup bytes.Buffer
@@ -52,7 +53,11 @@ func TestBackupHasIndexes(t *testing.T) {
 	sample, err := os.ReadFile("../testdata/format-5-index.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
-		runners, times := declareRunners(func(*runner) (float64, bool) { return 0, false })
+		const sampled = 3 + 2 // all keys, and those that the index lists
+		var calls atomic.Int32
+		runners, times := declareRunners(func(r *runner) (float64, bool) {
+			return r.Seconds, calls.Add(1) <= sampled && r.Seconds < 60
+		})
 		servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
 			ctx := c.On(0)
 			expect := func(want ...place.Hit[float64]) {
