@@ -194,6 +194,9 @@ func (t *Timer) taken() {
 
 // Stop ends the timer and reports whether it had yet to fire. A message that is queued already still comes.
 func (t *Timer) Stop() bool {
+	if resumed := t.resumed.Load(); resumed != nil {
+		return resumed.Stop()
+	}
 	if pending, held := t.holdStop(); held {
 		return pending
 	}

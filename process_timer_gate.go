@@ -2,16 +2,23 @@
 
 package banyan
 
-import "github.com/banyan-go/banyan/internal/turn"
+import (
+	"reflect"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/turn"
+)
 
 // A gate makes the start and the stop of a timer part of the open turn. The timer keeps running while such a change is
 // not settled, so that a commit does not add to its delay, but it does not fire.
 
-// timerHold is guarded by Timer.mu.
+// timerHold is guarded by Timer.mu, except for resumed.
 type timerHold struct {
 	holds    uint8 // changes that are not settled: at most a start and a stop
 	stopping bool  // one of them is a stop
 	overdue  bool  // the timer would have fired
+	// resumed is the timer that this one was to replace in a turn that has rolled back, or nil.
+	resumed atomic.Pointer[Timer]
 }
 
 type (
@@ -68,6 +75,23 @@ func (c *timerStart) Settle(committed bool) { (*Timer)(c).settle(!committed, fal
 
 // Settle implements turn.TimerChange.
 func (c *timerStop) Settle(committed bool) { (*Timer)(c).settle(committed, true) }
+
+// Replaces implements turn.TimerChange.
+func (c *timerStart) Replaces(other turn.TimerChange) bool {
+	stop, ok := other.(*timerStop)
+	started, stopped := (*Timer)(c), (*Timer)(stop)
+	if !ok || started == stopped || started.rec != stopped.rec || reflect.TypeOf(started.m) != reflect.TypeOf(stopped.m) {
+		return false
+	}
+	started.resumed.Store(stopped)
+	return true
+}
+
+// Replaces implements turn.TimerChange.
+func (c *timerStop) Replaces(other turn.TimerChange) bool {
+	start, ok := other.(*timerStart)
+	return ok && start.Replaces(c)
+}
 
 // settle releases one hold. stops says that the timer stops for good.
 func (t *Timer) settle(stops, ofStop bool) {

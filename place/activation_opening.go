@@ -15,7 +15,8 @@ import (
 //
 //   - If an entity is not stored, its reminders, posts and jobs commit with the first turn that writes.
 //   - A singleton or a child needs no message. It commits its posts and jobs at once, and with them its state.
-//   - If the process is stored, its posts and jobs are not added again. Reminders are merged: see mergeReminders.
+//   - If the process is stored, its posts and jobs are not added again, unless it has just canceled their names.
+//     Reminders are merged: see mergeReminders.
 
 // opening is the work of the constructor of an entity that is not stored yet. It belongs to the entity's turns.
 type opening struct {
@@ -28,6 +29,12 @@ type opening struct {
 
 // inConstructor reports whether the constructor has yet to return.
 func (a *activation) inConstructor() bool { return a.start != nil }
+
+// hasCanceled reports whether the open turn has called Cancel with a name.
+func (w *turnWork) hasCanceled(name string) bool {
+	row := store.NameRow(w.a.key, name)
+	return name != "" && slices.ContainsFunc(w.changes.Items, func(q store.Queued) bool { return q.Delete && q.Row == row })
+}
 
 // holdOpening takes the work out of the constructor's turn.
 func (a *activation) holdOpening() {

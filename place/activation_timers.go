@@ -8,8 +8,23 @@ import "github.com/banyan-go/banyan/internal/turn"
 type timerChanges []turn.TimerChange
 
 func (list timerChanges) settle(committed bool) {
+	if !committed {
+		list.pairReplacements()
+	}
 	for _, c := range list {
 		c.Settle(committed)
+	}
+}
+
+// pairReplacements matches each change with the nearest one before it that has no partner.
+func (list timerChanges) pairReplacements() {
+	var single timerChanges
+	for _, c := range list {
+		if last := len(single) - 1; last >= 0 && c.Replaces(single[last]) {
+			single = single[:last]
+		} else {
+			single = append(single, c)
+		}
 	}
 }
 

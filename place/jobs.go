@@ -137,11 +137,14 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // without waiting for it to run. ctx must carry a node, as for [banyan.Call]. The options and the size limit are
 // those of [Job.Add].
 //
-// In a handler of a [Transactional] or [Saved] process, with self or self.Context(), Enqueue behaves like Add. In the
-// function of a db transaction, or with its [db.Tx.Context], the job is added once, and only if that commits. If the
+// In a handler of a [Transactional] or [Saved] process, Enqueue with self behaves like Add. So does it with
+// self.Context(), unless it has [Named] or [Once], which then apply to the whole job type. In the function of a db
+// transaction, or with its [db.Tx.Context], the job is added once, and only if that commits. If the
 // job, step, log entry or keyed request of ctx runs again, an equal job is not added again.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
-	ctx = joinTurn(ctx)
+	if o := combine(opts); !o.named && o.key.ID == "" { // a name or a key belongs to the job type, where Job.Cancel finds it
+		ctx = joinTurn(ctx)
+	}
 	return j.intercepted(ctx, arg, opts, inSavedTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
 

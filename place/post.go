@@ -362,8 +362,8 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
-	addedBefore := a.inConstructor() && a.record.Exists // see activation_opening.go
-	if err == nil && item.Due == 0 && !addedBefore {    // a delayed item does not add to the backlog until it is due
+	addedBefore := a.inConstructor() && a.record.Exists && !w.hasCanceled(item.Named) // see activation_opening.go
+	if err == nil && item.Due == 0 && !addedBefore {                                  // a delayed item does not add to the backlog until it is due
 		if full := a.tenure.outbox.Admits(item, w.due, w.atomic); full != nil {
 			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
 		}

@@ -126,6 +126,9 @@ type TimerChange interface {
 	// Settle applies the change if its turn has committed, and otherwise undoes it. It must be called once, on any
 	// goroutine, and does not block.
 	Settle(committed bool)
+	// Replaces is called before both changes are undone. It reports whether one of them starts a timer in place of the
+	// one that the other stops. The program keeps the new timer, whose Stop then applies to the old one.
+	Replaces(other TimerChange) bool
 }
 
 // LateFunc receives a cast from another node whose process has exited. It must not block.

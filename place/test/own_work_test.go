@@ -181,3 +181,55 @@ func TestConstructorOfSingletonAddsItsJobOnce(t *testing.T) {
 		ran.expect(t, "job")
 	}, single, job, servicetest.FewShards())
 }
+
+func TestConstructorReplacesWhatItCancels(t *testing.T) {
+	var ran events
+	job := ran.job("expire")
+	kind := place.Entities("courier", func(_ context.Context, self *banyan.Self) (*courierLog, error) {
+		return &courierLog{}, errors.Join(place.Cancel(self, "expire"), job.Add(self, "job", place.Named("expire"), place.After(time.Hour)))
+	}, place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, place.Post(c.On(0), kind.Of("k"), courierNote{"created"}))
+		c.Pass(time.Second)
+		must(t, c.Restart(0))
+		must(t, turnOf(c.On(0), kind.Of("k"), func(*courierLog, *banyan.Self) error { return nil }))
+		c.Pass(2 * time.Hour)
+		ran.expect(t, "job")
+	}, kind, job, servicetest.FewShards())
+}
+
+func TestJobThatAHandlerNamesForItsTypeCanBeCanceled(t *testing.T) {
+	var ran events
+	job := ran.job("expire")
+	kind := place.Entities("courier", zeroState[courierLog], place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, turnOf(c.On(0), kind.Of("k"), func(_ *courierLog, self *banyan.Self) error {
+			return errors.Join(job.Enqueue(self.Context(), "canceled", place.Named("order"), place.After(time.Minute)),
+				job.Enqueue(self.Context(), "keyed", place.Once("key")))
+		}))
+		must(t, job.Cancel(c.On(0), "order"))
+		c.Pass(2 * time.Minute)
+		ran.expect(t, "keyed")
+	}, kind, job, servicetest.FewShards())
+}
+
+func TestTimerThatWasReplacedInAFailedTurnCanBeStopped(t *testing.T) {
+	kind := place.Entities("courier", zeroState[courierLog], place.Shards(1))
+	var timer *banyan.Timer // as in an unsaved field
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for _, text := range []string{"first", "fails", "fails", "last"} {
+			_ = turnOf(c.On(0), kind.Of("k"), func(_ *courierLog, self *banyan.Self) error {
+				if timer != nil {
+					timer.Stop()
+				}
+				timer = banyan.CastAfter[*courierLog](self, 10*time.Second, courierNote{text})
+				if text == "fails" {
+					return errDeclined
+				}
+				return nil
+			})
+		}
+		c.Pass(time.Minute)
+		expectNotes(t, c, kind, "k", "last")
+	}, kind, servicetest.FewShards())
+}
