@@ -89,7 +89,15 @@ func (l *localKind) generationOf(ctx context.Context, x *index) (int, error) {
 		}
 		newest = max(newest, recordedGeneration(s.Data))
 	}
-	generation := l.compareGenerations(ctx, x, newest).choice()
+	found, err := l.compareGenerations(ctx, x, newest)
+	generation := found.choice()
+	// A node must start while a part of the database is unavailable. A rebuild would fail queries on all nodes, so only
+	// a difference that was seen causes one. The next start compares again.
+	if err != nil && generation <= newest {
+		logqueue.Of(l.p.node).Warn("index was not compared with the stored states", "name", l.kind.d.name,
+			"index", x.name, "error", err)
+		return generation, nil
+	}
 	recorded, err := l.p.store.RecordOnce(ctx, key, id, binary.AppendUvarint(nil, uint64(generation)))
 	if err != nil {
 		return 0, err
@@ -134,7 +142,7 @@ func (v verdicts) choice() int {
 
 // compareGenerations runs the function of x on the first keys, and on the first that a complete generation lists. The
 // latter reveal a change in an index of few entities.
-func (l *localKind) compareGenerations(ctx context.Context, x *index, newest int) verdicts {
+func (l *localKind) compareGenerations(ctx context.Context, x *index, newest int) (verdicts, error) {
 	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()
 	found := make(verdicts, newest+1)
@@ -155,12 +163,7 @@ func (l *localKind) compareGenerations(ctx context.Context, x *index, newest int
 			err = l.sampleListed(ctx, x.generationID(generation), visit)
 		}
 	}
-	if err != nil { // a node must start while a part of the database is unavailable, and a rebuild is always correct
-		logqueue.Of(l.p.node).Warn("index was not compared with the stored states", "name", l.kind.d.name,
-			"index", x.name, "error", err)
-		return slices.Repeat(verdicts{differs}, len(found))
-	}
-	return found
+	return found, err
 }
 
 // evaluateStored reports false if the state cannot be read or indexed, which its own load reports.

@@ -81,6 +81,11 @@ func newNaming(d *store.DB, placed []Placed) *naming {
 	return n
 }
 
+func isKindOwner(owner string) bool {
+	_, entities := store.SplitOwner(owner)
+	return entities
+}
+
 func isBuiltinOwner(owner string) bool {
 	name, entities := store.SplitOwner(owner)
 	return entities && (name == deskKind || name == runKind)
@@ -198,7 +203,9 @@ func (n *naming) eachLacked(ctx context.Context, all bool, visit func(name strin
 			return err
 		}
 		name, _ := store.SplitOwner(owner)
-		if len(added) > 0 && !l.belongsToOthers() {
+		// A singleton that earlier builds have not saved is new to the database, but not to the program.
+		isNew := len(nodes) > 0 || l.alike || slices.ContainsFunc(added, isKindOwner)
+		if len(added) > 0 && isNew && !l.belongsToOthers() {
 			visit(name, true, renamedError(name, added))
 		} else {
 			visit(name, false, errUndeclared)
