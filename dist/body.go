@@ -3,12 +3,14 @@
 package dist
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/renamed"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -43,7 +45,7 @@ func (r *receiver) body(s *banyan.Signal) (deliver bool, err error) {
 }
 
 // term reads a message of no known type. Structs in it that are registered become their Go types, as in a field of type
-// any, if they fit.
+// any, if they fit. One with a renamed field is an error: as a term, no receiver would match it.
 func (r *receiver) term() (any, error) {
 	d := &r.dec
 	start := d.Pos()
@@ -52,6 +54,9 @@ func (r *receiver) term() (any, error) {
 	r.untyped = nil
 	if err == nil {
 		return v, nil
+	}
+	if errors.Is(err, renamed.ErrField) {
+		return nil, err
 	}
 	d.SetPos(start)
 	return d.Term()

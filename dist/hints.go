@@ -3,6 +3,7 @@
 package dist
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/banyan-go/banyan"
@@ -10,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/renamed"
 )
 
 // hintedAtom begins {Atom, Hints, Message} between Banyan nodes, where Message is any other form. See package hint.
@@ -141,10 +143,17 @@ func (r *receiver) generic(s *banyan.Signal) (deliver bool, err error) {
 		b.TagTerm = friend.Of[etf.Encoder]().Defer(d) // a cast has no tag; package place may know the type, and forward the cast
 	}
 	b.Value, err = r.term()
-	if err == nil || !r.hinted {
+	if err == nil || !r.hinted && !errors.Is(err, renamed.ErrField) {
 		return true, err
 	}
 	d.SetPos(start)
+	if b.Nobody && errors.Is(err, renamed.ErrField) { // package place may forward it to a node of the sender's build
+		b.Value, err = d.Term()
+		if err == nil {
+			return true, nil
+		}
+		d.SetPos(start)
+	}
 	if err := d.Skip(); err != nil {
 		return false, err
 	}

@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // The new build has renamed Amount, in a call, a cast and a reply.
@@ -59,6 +61,28 @@ func TestRenamedFieldIsRefused(t *testing.T) {
 		}
 		if got, err := banyan.Call(ctx, toNew, oldAdd{}); got.Cleared || err != nil {
 			t.Errorf("the cast was handled with a zero field: %v, %v", got, err)
+		}
+	})
+}
+
+type renamedPing struct{ Order, Cents int }
+
+func init() { banyan.RegisterType[renamedPing]("%evolve_ping") }
+
+func TestPlainMessageWithRenamedFieldIsRefused(t *testing.T) {
+	twoBuilds(t, func(t *testing.T, oldNode, newNode *banyan.Node) {
+		protocol.Pretend(oldNode, protocol.Oldest) // so that it does not mark its map as a term
+		ctx, p := oldNode.Context(t.Context()), banyantest.NewProbe(t, newNode)
+		for _, field := range []etf.Atom{"amount", "cents"} {
+			ping := etf.Map{ // as another build writes it
+				{Key: etf.Atom("__struct__"), Value: etf.Atom("evolve_ping")}, {Key: etf.Atom("order"), Value: 1}, {Key: field, Value: 5},
+			}
+			if err := banyan.Send(ctx, p.PID(), ping); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := banyantest.Expect[any](p, time.Second); got != any(renamedPing{1, 5}) {
+			t.Errorf("got %v, want only the second message", got)
 		}
 	})
 }

@@ -3,6 +3,7 @@
 package etf
 
 import (
+	"fmt"
 	"reflect"
 	"slices"
 	"strings"
@@ -94,8 +95,9 @@ func (d *Decoder) noteMissing(s *keyed, f *fieldPlan, start int, seen []bool) er
 }
 
 func (d *Decoder) failRenamed(at int, u unknownField, m missingField) error {
-	return d.fail(at, "the sender has the field %.80s and lacks %s of %v, which looks like a rename or a move: keep the "+
-		"old key with an etf tag, or remove one field and add the other in separate releases", u.key, m.field.key, m.in.typ)
+	reason := fmt.Sprintf("the sender has the field %.80s and lacks %s of %v, which looks like a rename or a move",
+		u.key, m.field.key, m.in.typ)
+	return &Error{Offset: at, Reason: reason, Err: renamed.ErrField}
 }
 
 // nextIsZero reports whether a field that has written the next term is zero or empty.

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/renamed"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -303,9 +304,11 @@ func (n *leftNote) encode(p any) (err error) {
 func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (banyan.Leftover, bool) {
 	err := errors.New("this build has not registered the message")
 	l, ok := newLeftover(n.Name, n.Fields)
-	if ok && len(n.Exact) > 0 {
+	if ok {
 		err = friend.Of[etf.Encoder]().UnmarshalExact(n.Data, n.Exact, l.Note, p.node)
-	} else if ok {
+	}
+	if ok && err != nil && len(n.Exact) == 0 && !errors.Is(err, renamed.ErrField) { // it may be a term from Erlang
+		l, _ = newLeftover(n.Name, n.Fields)
 		var term any
 		term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits())
 		if err == nil {

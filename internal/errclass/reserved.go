@@ -153,6 +153,7 @@ var reserved = []string{
 	"its Restore method would not be called before fields are dropped: declare it as Restore(version int, data []byte) error, or give it another name",
 	"its name is being changed",
 	"its receipts cannot be read",
+	"keep the old key with an etf tag, or remove one field and add the other in separate releases",
 	"kill",
 	"limit exceeded",
 	"link buffer full",

@@ -2,7 +2,13 @@
 
 package renamed
 
-import "strings"
+import (
+	"errors"
+	"strings"
+)
+
+// ErrField is in the chain of the error for a message that the rule refuses. Its text is the remedy.
+var ErrField = errors.New("keep the old key with an etf tag, or remove one field and add the other in separate releases")
 
 // Family is a group of types among which a field can change, as far as the rule tells them apart.
 type Family uint8
