@@ -86,7 +86,8 @@ func (a *absences) published(k key) {
 	}
 }
 
-// back queues the report for the broker of p, which has just introduced itself. parted is batch.Parted.
+// back queues the report for the broker of p, which has just introduced itself. parted says that it may have had
+// subscribers during a partition.
 func (a *absences) back(p *peer, parted bool) {
 	delete(a.parted, p.node)
 	if since, wasAway := a.since[p.pid]; wasAway {

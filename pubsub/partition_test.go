@@ -78,6 +78,19 @@ func TestFirstUseDuringPartition(t *testing.T) {
 	})
 }
 
+func TestFirstSubscriptionDuringPartition(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		check(t, numbers.Publish(w.On(0), "other", 0))
+		settle()
+		w.cut(0, 1)
+		missing := subscribe(t, w.On(1), numbers, "a")
+		check(t, numbers.Publish(w.On(0), "a", 1))
+		settle()
+		w.rejoin()
+		expectLag(t, missing)
+	})
+}
+
 func TestMessagesInTransitAreReported(t *testing.T) {
 	fiveNodes(t, func(t *testing.T, w world) {
 		sent, queued := subscribe(t, w.On(1), numbers, "sent"), subscribe(t, w.On(1), numbers, "queued")

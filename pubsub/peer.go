@@ -59,6 +59,7 @@ type batch struct {
 	First   bool `etf:",omitempty"` // begins the stream
 	Resend  bool `etf:",omitempty"` // asks the receiver to begin a new stream too
 	Parted  bool `etf:",omitempty"` // with First: the sender has lost an earlier connection to this node
+	Early   bool `etf:",omitempty"` // with First: it had subscribers before this connection
 	More    bool `etf:",omitempty"` // further entries did not fit
 	LostAll bool `etf:",omitempty"` // Lost would be too long
 
@@ -74,6 +75,7 @@ type peer struct {
 	created time.Time
 	cancel  context.CancelFunc // stops the sender
 	parted  bool               // see batch.Parted
+	early   bool               // see batch.Early
 	earlier int                // how many of absences.order were published to before it was created
 
 	// Outgoing.
@@ -118,7 +120,7 @@ func (b *broker) peerOf(self *banyan.Self, node banyan.Atom) *peer {
 	}
 	ctx, cancel := context.WithCancel(self.Context())
 	p := &peer{node: node, created: time.Now(), cancel: cancel, parted: b.absences.parted[node], earlier: len(b.absences.order),
-		lost: map[key]bool{}, entries: map[uint64]*entry{}, topics: map[key]int{}}
+		early: len(b.topics) > 0, lost: map[key]bool{}, entries: map[uint64]*entry{}, topics: map[key]int{}}
 	b.peers[node] = p
 	b.restartStream(p)
 	from := self.PID()
@@ -261,7 +263,7 @@ func (p *peer) nextBatch(from banyan.PID) (batch, bool) {
 		return batch{}, false
 	}
 	m := batch{From: from, Stream: p.stream, First: p.first, Resend: p.first && p.pid.IsZero(), Removes: p.removes}
-	m.Parted = p.first && p.parted
+	m.Parted, m.Early = p.first && p.parted, p.first && p.early
 	p.first, p.removes, p.inFlight = false, nil, map[uint64]bool{}
 	if p.sentAt.IsZero() {
 		p.sentAt = time.Now()
@@ -317,7 +319,7 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 		isNew := p.pid.IsZero()
 		p.pid, p.inStream, p.stale = m.From, m.Stream, map[uint64]bool{}
 		if isNew {
-			b.absences.back(p, m.Parted)
+			b.absences.back(p, m.Parted || m.Early && p.parted)
 			b.removePublishers(func(pid banyan.PID) bool { return pid.Node == p.node && pid != p.pid }, true)
 		}
 		for id := range p.entries {
