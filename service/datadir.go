@@ -44,7 +44,8 @@ func (c *config) checkOtherData() (unused []string, err error) {
 		case isNew && c.isFounder(c.node) && !shared:
 			return nil, fmt.Errorf("-data %s has the database of %s, but none of this node, %s: to use that data, "+
 				"start with -node %[2]s; to start without it, set another -data, or move %[4]s elsewhere "+
-				"(on Kubernetes, replace the pod's volume claim); to rename a node, restore a backup into an empty -data",
+				"(on Kubernetes, replace the pod's volume claim); if both nodes use this volume, give this one a "+
+				"subdirectory as -data; to rename a node, restore a backup into an empty -data",
 				c.data, owner, c.node, filepath.Join(c.data, owner))
 		default: // this node has its own data, or gets it from the cluster
 			unused = append(unused, filepath.Join(c.data, owner))

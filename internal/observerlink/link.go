@@ -72,9 +72,15 @@ func terminal() io.Writer {
 	if os.Getppid() <= 1 {
 		return nil
 	}
-	null, _ := os.Stat(os.DevNull) // SameFile accepts nil
+	var ignored []os.FileInfo
+	for _, path := range []string{os.DevNull, "/proc/1/fd/1", "/proc/1/fd/2"} {
+		info, _ := os.Stat(path) // SameFile accepts nil
+		ignored = append(ignored, info)
+	}
 	for _, f := range []*os.File{os.Stderr, os.Stdout} {
-		if info, err := f.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 && !os.SameFile(info, null) {
+		info, err := f.Stat()
+		isIgnored := slices.ContainsFunc(ignored, func(other os.FileInfo) bool { return os.SameFile(info, other) })
+		if err == nil && info.Mode()&os.ModeCharDevice != 0 && !isIgnored {
 			return f
 		}
 	}
