@@ -177,7 +177,7 @@ func TestPostsRollBackAndWait(t *testing.T) {
 		}))
 		c.Pass(2 * time.Second)
 		expectLog(t, c, reserve, "now soon")
-		expectLog(t, c, ann, "itself")
+		expectLog(t, c, ann, "") // its own post does not bring it back
 		var work sync.WaitGroup
 		for node := range 3 {
 			c.Kill(node)
