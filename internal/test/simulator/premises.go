@@ -15,7 +15,8 @@ func isPlainWrite(op *Op) bool {
 func (g *generator) addPremises() {
 	for _, work := range slices.Collect(g.scenario.ops()) {
 		retried := len(work.Outcomes) > 0 && slices.Contains([]Verb{Enqueue, Activity, Append, Post, Remind}, work.Do)
-		at := slices.IndexFunc(work.Body, isPlainWrite)
+		isTurn := work.Do == Post || work.Do == Remind // it may post to a process that it must not call
+		at := slices.IndexFunc(work.Body, func(op *Op) bool { return isPlainWrite(op) && (op.Do == Call || !isTurn) })
 		if !retried || at < 0 || g.oneIn(3) {
 			continue
 		}
