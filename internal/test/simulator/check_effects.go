@@ -226,8 +226,8 @@ func (a *analysis) checkScheduled(e *effect) {
 	}
 }
 
-// outlivesSender reports whether work comes back to an entity that may have been deleted since it has added it. That is
-// so for a post to itself, and for the reply or the failure of a job.
+// outlivesSender reports whether work comes back to an entity that may have been deleted or have expired since it has
+// added it. That is so for a post to itself, and for the reply or the failure of a job.
 func (a *analysis) outlivesSender(e *effect) bool {
 	sender := e.by
 	switch {
@@ -246,7 +246,8 @@ func (a *analysis) outlivesSender(e *effect) bool {
 	if sender == nil || !traitsOf(sender.process).keyed {
 		return false
 	}
-	return a.deletedDuring(sender.process, sender.period.from, never) || a.undone(sender.process, sender.period.from, never)
+	expired := declarationOf(sender.process) == session && e.period.from-sender.period.from >= sessionLife-2*clockTolerance
+	return expired || a.deletedDuring(sender.process, sender.period.from, never) || a.undone(sender.process, sender.period.from, never)
 }
 
 // namelessSince returns when an operator first saw a post or job as a dead letter, or never. It has then lost its name,

@@ -326,6 +326,9 @@ func (w *world) cancellation(r *run) string {
 			if e.op.Do != Cancel || runToken(e.op.To) != t || !e.succeeded() || w.undone("", e.period.from, never) {
 				continue
 			}
+			if w.repeatsLostCancellation(e) {
+				continue
+			}
 			if !e.bound {
 				return "canceled by a client"
 			}
@@ -338,6 +341,18 @@ func (w *world) cancellation(r *run) string {
 		}
 	}
 	return ""
+}
+
+// repeatsLostCancellation reports whether a node may have answered a cancellation from memory, because it had committed
+// an earlier one, and had not noticed yet that a failover has lost that. mu must be held.
+func (w *world) repeatsLostCancellation(e *effect) bool {
+	return slices.ContainsFunc(w.restores, func(r *restore) bool {
+		wasLost := func(first *effect) bool {
+			return first.op.Do == Cancel && first.op.To == e.op.To && r.lost.overlaps(first.period.from, first.period.to)
+		}
+		unnoticed := r.lost.what == lossyFailoverFault && r.lost.to <= e.period.from && e.period.from-r.lost.to < recovery
+		return unnoticed && slices.ContainsFunc(w.effects, wasLost)
+	})
 }
 
 // tokenAbove returns the token with which an op has started a run, or one above it. An op that repeats starts several.
