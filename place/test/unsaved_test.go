@@ -19,6 +19,7 @@ import (
 type forgetful struct {
 	Saved int
 	forgetfulPart
+	//lint:ignore U1000 it is there to be refused
 	equipment
 
 	seen   map[string]bool
