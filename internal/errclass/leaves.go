@@ -36,6 +36,7 @@ const (
 	kindText     = 't' // the text of a result of errors.New
 	kindStandard = 's' // the text of one of standard, which the error has matched
 	kindCode     = 'c' // the code of a registered error
+	kindDigest   = 'd' // see digestOf
 )
 
 const (
@@ -169,13 +170,21 @@ func leavesOf(err, coded error) (leaves Leaves) {
 				leaves.add(kindStandard, known.Error())
 			}
 		}
+		var digests []string
 		visited := 0
 		for cause := range failure.Causes(err) {
 			leaves.addOwn(cause, coded)
+			if digest := digestOf(cause); digest != "" && !errors.Is(coded, cause) {
+				digests = append(digests, digest)
+			}
 			visited++
 			if visited == maxCauses {
 				break
 			}
+		}
+		// Most wrappers are not sentinels, so they get the space that is left, the innermost first.
+		for _, digest := range slices.Backward(digests) {
+			leaves.add(kindDigest, digest)
 		}
 	})
 	return leaves
@@ -229,6 +238,8 @@ func (l Leaves) match(target error) bool {
 		case kindCode:
 			registered, ok := banyan.ErrorByCode(name)
 			found = ok && !isRuntimeCode(name) && errors.Is(registered, target)
+		case kindDigest:
+			found = digestOf(target) == name
 		}
 		if found {
 			return true
@@ -244,7 +255,7 @@ func (s *Slot) Is(target error) bool { return matches(s.class, target) }
 func NeutralLeaves(err error) (neutral Leaves) {
 	judged := []string{context.Canceled.Error(), context.DeadlineExceeded.Error(), errors.ErrUnsupported.Error()}
 	for kind, name := range leavesOf(err, nil).all() {
-		if kind == kindText || kind == kindStandard && !slices.Contains(judged, name) {
+		if kind == kindText || kind == kindDigest || kind == kindStandard && !slices.Contains(judged, name) {
 			neutral.add(kind, name)
 		}
 	}
