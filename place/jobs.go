@@ -99,12 +99,12 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOpt
 //		return export(ctx, at)
 //	})
 //
-// schedule has the syntax of [RemindCron], and Start reports an invalid one. run receives the time at which the job
-// was added. The options and retries are those of [Jobs].
+// schedule has the syntax of [RemindCron], and Start reports an invalid one. run receives the scheduled time, in
+// UTC, however late it runs. The options and retries are those of [Jobs].
 //
-// After an outage, one job runs for all missed times. A new job replaces one that has not had its first attempt.
-// After that, a job is retried until it succeeds or becomes a [DeadLetter]. If nodes declare different schedules, that
-// of the most recently started node is used.
+// After an outage, one job runs for all missed times, and receives the latest. A new job replaces one that has not had
+// its first attempt. After that, a job is retried until it succeeds or becomes a [DeadLetter]. If nodes declare
+// different schedules, that of the most recently started node is used.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...JobOption) Placed {
 	t := Jobs(name, run, opts...).jobType
 	t.cron = schedule

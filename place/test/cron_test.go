@@ -24,13 +24,13 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 	withShop(t, 3, func(s *shop) {
 		pass(15 * time.Second)
 		for _, node := range s.names {
-			s.redeclareOn(node, homeless)
+			s.redeclareOn(node, homeless, place.Retire("dropped"))
 		}
 		pass(15 * time.Second)
 		for _, want := range []string{
 			`WARN msg="cron job is not scheduled: the node was started without it"`, "job=omitted",
 			`WARN msg="cron job is waiting: no node has its role or zone"`, "job=homeless",
-			`WARN msg="cron job skipped: this build does not declare it"`, "banyan_jobs/cron/dropped",
+			`WARN msg="cron job skipped: this build retires it"`, "banyan_jobs/cron/dropped",
 		} {
 			if log.count(want) == 0 {
 				t.Errorf("the log lacks %s:\n%s", want, &log.text)
@@ -117,4 +117,35 @@ func TestPausedCronKeepsOneOccurrence(t *testing.T) {
 			t.Errorf("%d jobs ran, want 1", got)
 		}
 	}, cron)
+}
+
+func TestLateCronJobGetsItsScheduledTime(t *testing.T) {
+	var ran events
+	nightly := place.Cron("nightly", "3 0 * * *", func(_ context.Context, at time.Time) error {
+		ran.add(at.Format("15:04:05.000"))
+		return nil
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(10 * time.Second)
+		c.Stop(0)
+		pass(10 * time.Minute)
+		must(t, c.Restart(0))
+		c.Pass(time.Minute)
+		ran.expect(t, "00:03:00.000")
+	}, nightly, servicetest.FewShards())
+}
+
+func TestCronOccurrenceWaitsForBuildThatDeclaresIt(t *testing.T) {
+	var ran events
+	run := func(_ context.Context, at time.Time) error { ran.add(at.Format("15:04")); return nil }
+	other, added := ran.job("other"), place.Cron("added", "2 0 * * *", run)
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(10 * time.Second)
+		must(t, c.Update(0, other))
+		c.Pass(3 * time.Minute)
+		ran.expect(t)
+		must(t, c.Update(0, other, added))
+		c.Pass(time.Minute)
+		ran.expect(t, "00:02")
+	}, other, added, servicetest.FewShards())
 }
