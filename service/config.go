@@ -150,6 +150,16 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 // isSetting reports whether a flag configures the service. The others run a command instead, and have no variable.
 func isSetting(f *flag.Flag) bool { return f.Name != "print-config" && f.Name != "check-state" }
 
+// mayBeEmpty reports whether the empty string is a value of a setting.
+func mayBeEmpty(f *flag.Flag) bool {
+	getter, ok := f.Value.(flag.Getter)
+	if !ok || slices.Contains([]string{"node", "admin-role", "http", "tcp"}, f.Name) {
+		return false
+	}
+	_, isText := getter.Get().(string)
+	return isText
+}
+
 // explained is a setting that says what it wants when it gets something else: package flag says "parse error".
 type explained struct {
 	flag.Value
@@ -207,12 +217,14 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 			errs = append(errs, fmt.Errorf("the name of %s begins with a byte order mark: "+
 				"save the file of variables as UTF-8 without one", source))
 		}
-		if !ok && f.Name == "epmd" {
+		if setting.Clean(v) == "" && f.Name == "epmd" {
 			source = erlangEPMDPort
-			v, _ = lookup(source)
-			ok = setting.Clean(v) != ""
+			v, ok = lookup(source)
 		}
 		v = setting.Clean(v)
+		if v == "" && !mayBeEmpty(f) { // a container cannot unset a variable of its image
+			return
+		}
 		if !ok || c.sources[f.Name] != "" || !isSetting(f) || setting.IsServiceURL(source, v) {
 			return
 		}
@@ -286,7 +298,7 @@ func (c *config) check() error {
 	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver(), c.checkErlang(), c.checkAdminRole())...)
 }
 
-// checkUnused refuses the settings of a part that the program lacks.
+// checkUnused refuses the settings of a part that the program lacks, and an empty address for one that it has.
 func (p *parts) checkUnused(c *config, getenv func(string) string) error {
 	var errs []error
 	for _, s := range []struct {
@@ -301,6 +313,13 @@ func (p *parts) checkUnused(c *config, getenv func(string) string) error {
 			errs = append(errs, fmt.Errorf("%s is set, but this program cannot use it: pass %s to service.Main, or unset it",
 				variable(s.flag), s.option))
 		}
+	}
+	// Package net would listen on all interfaces, at a random port.
+	if p.http != nil && c.http == "" {
+		errs = append(errs, errors.New("-http is empty: use host:port, such as 127.0.0.1:8080"))
+	}
+	if p.tcp != nil && c.tcp == "" {
+		errs = append(errs, errors.New("-tcp is empty: use host:port, such as 127.0.0.1:9000"))
 	}
 	// With -admin, the node can be probed. The files of "banyan new" set both, also for a worker without routes.
 	if p.http == nil && c.sources["http"] != "" && c.http != "" && c.admin == "" {

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -201,5 +202,35 @@ func TestTLSIsNotIgnoredForOwnTransport(t *testing.T) {
 	err := Run(t.Context(), "shop", alone(t, "-tls", "tls.conf"), With(banyan.WithTransport(plain)))
 	if !strings.Contains(fmt.Sprint(err), "set dist.Config.TLS") {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A template leaves a variable empty if it has no value for it.
+func TestEmptyVariablesAreAccepted(t *testing.T) {
+	newConfig("shop", nil, io.Discard).flags.VisitAll(func(f *flag.Flag) {
+		c, err := readSettings(map[string]string{variable(f.Name): ""})
+		if got := c.flags.Lookup(f.Name).Value.String(); err != nil || got != "" && got != f.DefValue {
+			t.Errorf("%s: got %q, %v", variable(f.Name), got, err)
+		}
+	})
+	c, err := readSettings(map[string]string{"BANYAN_EPMD_PORT": "", erlangEPMDPort: "4400"})
+	if err != nil || c.epmd != 4400 {
+		t.Errorf("the port mapper has port %d, want 4400: %v", c.epmd, err)
+	}
+}
+
+func TestEmptyAddressDoesNotListenEverywhere(t *testing.T) {
+	c, err := readSettings(map[string]string{"BANYAN_HTTP": ""})
+	if err != nil || c.http != "127.0.0.1:8080" {
+		t.Errorf("with an empty variable, the address is %q: %v", c.http, err)
+	}
+	c, err = readSettings(nil, "-http", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	withRoutes := &parts{http: func(*Service) http.Handler { return http.NotFoundHandler() }}
+	err = withRoutes.checkUnused(c, func(string) string { return "" })
+	if !strings.Contains(fmt.Sprint(err), "-http is empty") {
+		t.Errorf("with an empty flag: %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -45,7 +46,9 @@ func CheckVariables(environ []string) error {
 		name, value, _ := strings.Cut(entry, "=")
 		short, ours := strings.CutPrefix(name, prefix)
 		switch {
-		case !ours, Clean(value) == "":
+		case Clean(value) == "":
+		case !ours:
+			errs = append(errs, checkSpelling(name, environ))
 		case slices.Contains(ofService, short), slices.Contains(ofTools, short):
 		case slices.Contains(strings.Split(short, "_"), "TEST"):
 		case serviceLink.MatchString(name), IsServiceURL(name, value):
@@ -54,6 +57,22 @@ func CheckVariables(environ []string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+var separators = strings.NewReplacer("-", "_", ".", "_")
+
+// checkSpelling refuses a name without the prefix that is meant to be that of a setting, unless that is set too.
+func checkSpelling(name string, environ []string) error {
+	if runtime.GOOS == "windows" && strings.HasPrefix(strings.ToUpper(name), prefix) { // its names have no case
+		return nil
+	}
+	meant := separators.Replace(strings.ToUpper(strings.TrimSpace(strings.TrimPrefix(name, "export "))))
+	short, ours := strings.CutPrefix(meant, prefix)
+	isSet := func(entry string) bool { return strings.HasPrefix(entry, meant+"=") }
+	if !ours || !slices.Contains(ofService, short) || slices.ContainsFunc(environ, isSet) {
+		return nil
+	}
+	return fmt.Errorf("unknown variable %q: did you mean %s? Otherwise unset it", name, meant)
 }
 
 func unknownVariable(short string) error {

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"regexp"
+	"runtime"
 	"strings"
 	"testing"
 )
@@ -27,6 +28,20 @@ func TestUnknownVariables(t *testing.T) {
 		got := fmt.Sprint(CheckVariables([]string{"HOME=/", prefix + short + "=swordfish"}))
 		if !strings.Contains(got, want) || strings.Contains(got, "swordfish") {
 			t.Errorf("%s: got %s, want %s", short, got, want)
+		}
+	}
+}
+
+func TestMisspeltPrefix(t *testing.T) {
+	for _, name := range []string{"banyan_data", "Banyan_Data", "BANYAN-DATA", "banyan.data", " BANYAN_DATA", "export BANYAN_DATA"} {
+		if runtime.GOOS == "windows" && strings.EqualFold(name, "BANYAN_DATA") {
+			continue
+		}
+		if got := fmt.Sprint(CheckVariables([]string{name + "=/data"})); !strings.Contains(got, "mean BANYAN_DATA?") {
+			t.Errorf("%q: got %s", name, got)
+		}
+		if err := CheckVariables([]string{name + "=/data", "BANYAN_DATA=/data", "banyan_home=/opt"}); err != nil {
+			t.Errorf("%q alongside the right name: %v", name, err)
 		}
 	}
 }
