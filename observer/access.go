@@ -51,6 +51,7 @@ type visitor struct {
 
 const (
 	minSecret   = 16
+	maxLogin    = 4 << 10 // bytes of the form
 	maxSessions = 1000
 	sessionTime = 12 * time.Hour
 )
@@ -63,10 +64,11 @@ type sessions struct {
 
 type session struct {
 	visitor
-	until time.Time
+	origin string // of the page that logged in; "" if the client has named none
+	until  time.Time
 }
 
-func (s *sessions) open(v visitor, now time.Time) (id string) {
+func (s *sessions) open(v visitor, origin string, now time.Time) (id string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.list == nil {
@@ -78,15 +80,15 @@ func (s *sessions) open(v visitor, now time.Time) (id string) {
 		}
 	}
 	id = rand.Text()
-	s.list[id] = session{v, now.Add(sessionTime)}
+	s.list[id] = session{v, origin, now.Add(sessionTime)}
 	return id
 }
 
-func (s *sessions) find(id string, now time.Time) (v visitor, ok bool) {
+func (s *sessions) find(id string, now time.Time) (session, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	x, ok := s.list[id]
-	return x.visitor, ok && now.Before(x.until)
+	return x, ok && now.Before(x.until)
 }
 
 // who finds out who makes a request. why says what is wrong if it is nobody.
@@ -95,18 +97,34 @@ func (o *Observer) who(r *http.Request) (v visitor, why string) {
 		name, role := f(r)
 		return visitor{name, role}, "Access denied."
 	}
-	if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-		return o.bySecret(secret), o.incorrectSecret()
+	if s, ok := o.sessionOf(r); ok {
+		return s.visitor, ""
 	}
-	if c, err := r.Cookie(cookieName(r)); err == nil {
-		if v, ok := o.sessions.find(c.Value, time.Now()); ok {
-			return v, ""
-		}
+	if secret := bearerToken(r); secret != "" {
+		return o.bySecret(secret), o.incorrectSecret()
 	}
 	if o.secret != "" {
 		return visitor{}, "Log in with the observer's secret. " + whereTheLinkIs
 	}
 	return visitor{}, "Enter your secret to log in."
+}
+
+// sessionOf returns the session that identifies the visitor of a request. A correct bearer token takes precedence.
+// Another one may be that of a proxy, which has its own login.
+func (o *Observer) sessionOf(r *http.Request) (session, bool) {
+	c, err := r.Cookie(cookieName(r))
+	if err != nil || o.bySecret(bearerToken(r)).role != Nobody {
+		return session{}, false
+	}
+	return o.sessions.find(c.Value, time.Now())
+}
+
+func bearerToken(r *http.Request) string {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
+	}
+	return token
 }
 
 const whereTheLinkIs = `Open the link that the node has printed in its terminal, or run "banyan observer" to get it.`
@@ -141,13 +159,20 @@ func (o *Observer) hasLogin() bool { return o.opts.Authenticate == nil }
 
 // login takes a secret, and gives a cookie for it.
 func (o *Observer) login(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
 	v := o.bySecret(r.PostFormValue("secret"))
 	if v.role == Nobody {
 		o.refuse(w, r, o.incorrectSecret())
 		return
 	}
-	http.SetCookie(w, &http.Cookie{Name: cookieName(r), Value: o.sessions.open(v, time.Now()), Path: o.opts.Prefix + "/", HttpOnly: true, Secure: r.TLS != nil,
-		SameSite: http.SameSiteStrictMode, MaxAge: int(sessionTime / time.Second)})
-	http.Redirect(w, r, o.opts.Prefix+"/", http.StatusSeeOther)
+	origin := originOf(r)
+	// Without a Path, a browser limits the cookie to the directory in which it sees the pages.
+	http.SetCookie(w, &http.Cookie{
+		Name:     cookieName(r),
+		Value:    o.sessions.open(v, origin, time.Now()),
+		HttpOnly: true,
+		Secure:   r.TLS != nil || strings.HasPrefix(origin, "https://"),
+		SameSite: http.SameSiteStrictMode,
+		MaxAge:   int(sessionTime / time.Second),
+	})
+	seeOther(w, "")
 }

@@ -57,7 +57,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	if d.PID.Node != "" {
 		back += "&as=" + url.QueryEscape(r.PostFormValue("as"))
 	}
-	http.Redirect(w, r, o.opts.Prefix+"/"+back, http.StatusSeeOther)
+	seeOther(w, back)
 }
 
 func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
@@ -157,6 +157,6 @@ func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v v
 	case r.Header.Get("Accept") == "text/plain":
 		_, _ = fmt.Fprintln(w, said) // who asked may have gone
 	default:
-		http.Redirect(w, r, o.opts.Prefix+"/"+s.Path, http.StatusSeeOther)
+		seeOther(w, s.Path)
 	}
 }

@@ -59,9 +59,9 @@ func TestMenuMarksTheCurrentPage(t *testing.T) {
 	h := New(banyantest.Node(t), Options{Prefix: "/o"})
 	marked := regexp.MustCompile(`href="[^"]*" aria-current="\w+"`)
 	for path, want := range map[string]string{
-		"/o/":                   `href="/o/" aria-current="page"`,
-		"/o/tree":               `href="/o/tree" aria-current="page"`,
-		"/o/process?pid=nobody": `href="/o/processes" aria-current="true"`,
+		"/o/":                   `href="./" aria-current="page"`,
+		"/o/tree":               `href="./tree" aria-current="page"`,
+		"/o/process?pid=nobody": `href="./processes" aria-current="true"`,
 		"/o/node?name=nobody":   "",
 	} {
 		body := request(h, "GET", path, withLink, nil).Body.String()

@@ -27,6 +27,7 @@ type Options struct {
 	// Title is the title of the pages. The default is the node's name.
 	Title string
 	// Prefix is the URL path under which the pages are served, such as "/observer". The default is the root.
+	// Omit a path that a proxy or [http.StripPrefix] removes.
 	Prefix string
 	// Through lists the nodes to query. The first that responds is used. The default is the local node.
 	Through []banyan.Atom

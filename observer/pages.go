@@ -102,10 +102,10 @@ func (o *Observer) routes() {
 		}
 		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p, list))))
 	}
-	cross := http.NewCrossOriginProtection()
-	o.mux.Handle("POST /act", cross.Handler(o.guard(Operator, o.act)))
-	o.mux.Handle("POST /profile", cross.Handler(o.guard(Inspector, o.profile)))
-	o.mux.Handle("POST /login", cross.Handler(http.HandlerFunc(o.login)))
+	action := func(h http.Handler) http.Handler { return refuseCrossOrigin(o.fromOriginOfLogin, h) }
+	o.mux.Handle("POST /act", action(o.guard(Operator, o.act)))
+	o.mux.Handle("POST /profile", action(o.guard(Inspector, o.profile)))
+	o.mux.Handle("POST /login", http.MaxBytesHandler(refuseCrossOrigin(o.postsSecret, http.HandlerFunc(o.login)), maxLogin))
 	if o.hasLogin() { // two words, so that it does not collide with the path of a Sheet
 		o.mux.HandleFunc("GET /log-in", func(w http.ResponseWriter, _ *http.Request) {
 			o.write(w, http.StatusOK, frame{Title: "Log in", Body: "<h1>Log in</h1>", Login: true})
@@ -113,7 +113,7 @@ func (o *Observer) routes() {
 	}
 	for _, s := range o.opts.Sheets {
 		if s.Act != nil {
-			o.mux.Handle("POST /"+s.Path, cross.Handler(o.guard(Operator, func(w http.ResponseWriter, r *http.Request, v visitor) { o.sheetAct(w, r, s, v) })))
+			o.mux.Handle("POST /"+s.Path, action(o.guard(Operator, func(w http.ResponseWriter, r *http.Request, v visitor) { o.sheetAct(w, r, s, v) })))
 		}
 	}
 	o.mux.Handle("GET /files/", compress(http.HandlerFunc(serveFile)))
@@ -215,7 +215,7 @@ func (p page) pause(q url.Values) time.Duration {
 
 // write sends a whole page.
 func (o *Observer) write(w http.ResponseWriter, code int, f frame) {
-	f.Cluster, f.Prefix = o.opts.Title, o.opts.Prefix
+	f.Cluster, f.Prefix = o.opts.Title, linkBase
 	f.Remedy = o.roleRemedy()
 	f.HasLogin = o.hasLogin() && o.secret == ""
 	var b bytes.Buffer
@@ -236,7 +236,7 @@ func (o *Observer) body(ctx context.Context, p page, q url.Values, v visitor) (b
 			data, code = troubleOf(err)
 			name = "trouble"
 		}
-		return p.render(input{Prefix: o.opts.Prefix, Data: data, Who: v, Query: q, Menu: p.menu, Remedy: o.roleRemedy()}, name, code)
+		return p.render(input{Prefix: linkBase, Data: data, Who: v, Query: q, Menu: p.menu, Remedy: o.roleRemedy()}, name, code)
 	})
 	return m.body, m.title, m.code
 }
@@ -353,7 +353,7 @@ func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
 // problem shows an error as a page.
 func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, what, why string) {
 	var b bytes.Buffer
-	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: o.opts.Prefix, Data: trouble{What: what, Why: why}}) // it is made of text
+	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: linkBase, Data: trouble{What: what, Why: why}}) // it is made of text
 	login := code == http.StatusForbidden && o.hasLogin() && o.secret == ""
 	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: []menuGroup{{Pages: pages[:1]}}, Login: login})
 }

@@ -81,7 +81,7 @@ func (o *Observer) profile(w http.ResponseWriter, r *http.Request, _ visitor) {
 		}()
 	}
 	o.pages.forget()
-	http.Redirect(w, r, o.opts.Prefix+"/profile?node="+url.QueryEscape(string(node)), http.StatusSeeOther)
+	seeOther(w, "profile?node="+url.QueryEscape(string(node)))
 }
 
 // begin is false if one is being taken already.

@@ -267,7 +267,7 @@ func (groupsAway) Database(context.Context, banyan.Atom) (d introspect.Database,
 
 func TestOneTroubleOfManyGroupsIsOneCard(t *testing.T) {
 	says(t, New(banyantest.Node(t), Options{Storage: groupsAway{}}), "/database", http.StatusOK,
-		`Each of 9 groups: a replica is missing. Unreachable: <a href="/node?name=c%40h">c@h</a>.</li></ul>`)
+		`Each of 9 groups: a replica is missing. Unreachable: <a href="./node?name=c%40h">c@h</a>.</li></ul>`)
 }
 
 // The drawing has a link to a silent node if the other end tells of it.

@@ -150,7 +150,7 @@ func (s site) act(role observer.Role, do, id, fetchSite string, code int) {
 // links returns the targets of the links that have the given attribute just before href.
 func links(body, attribute string) (list []string) {
 	for _, m := range regexp.MustCompile(attribute+` href="([^"]*)"`).FindAllStringSubmatch(body, -1) {
-		list = append(list, html.UnescapeString(m[1]))
+		list = append(list, strings.TrimPrefix(html.UnescapeString(m[1]), ".")) // the site is at the root
 	}
 	return list
 }

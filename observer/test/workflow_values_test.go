@@ -193,9 +193,9 @@ func TestChildrenAreListedUnderTheirParent(t *testing.T) {
 func TestRefusalsNameTheRemedy(t *testing.T) {
 	withAgents(t, func(s site) {
 		const page = "/workflow-run?run=agent/done"
-		s.get(observer.Viewer, page, 403, "has that role in Options.Users", `action="/login"`)
+		s.get(observer.Viewer, page, 403, "has that role in Options.Users", `action="./login"`)
 		s.get(observer.Inspector, "/rows?table=banyan_place_shards", 403, "has that role in Options.Users")
-		s.get(observer.Inspector, links(s.get(observer.Inspector, page, 200), `Options.Users. <a`)[0], 200, `action="/login"`)
+		s.get(observer.Inspector, links(s.get(observer.Inspector, page, 200), `Options.Users. <a`)[0], 200, `action="./login"`)
 
 		node := s.Service(0).Node
 		viewer := func(*http.Request) (string, observer.Role) { return "ann", observer.Viewer }
