@@ -38,6 +38,11 @@ func (o *outgoing) cast(ctx context.Context) error {
 			return castRecorded(ctx, record, *o)
 		}
 	}
+	if !o.isRef {
+		if err := o.checkPlaced(); err != nil {
+			return err
+		}
+	}
 	rec := o.rec
 	if anyGate.Load() {
 		from := callerOf(ctx)

@@ -9,8 +9,21 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
+
+// checkPlaced refuses a message to an entity, a singleton or a child of a tree if it could not go to another node. Its
+// sender does not choose the node, so the message must fail alike wherever the process happens to run.
+func (o *outgoing) checkPlaced() error {
+	if _, placed := o.dest.(turn.StampedVia); !placed {
+		return nil
+	}
+	if err := o.rec.wireError(); err != nil {
+		return o.undelivered(fmt.Sprint(o.dest), fmt.Errorf("%w: %w", ErrNotRegistered, err))
+	}
+	return nil
+}
 
 // wireCheck is the cached result of record.checkWire. Success is final; an error is valid until the next registration.
 type wireCheck struct {
@@ -27,14 +40,6 @@ func (r *record) wireError() error {
 		r.checked.Store(c)
 	}
 	return c.err
-}
-
-// wireError is record.wireError for a message other than a call. The cast of a timer has no remote sender.
-func (e *envelope) wireError() error {
-	if e.rec.kind != kindCast || e.gen == timerCast {
-		return nil
-	}
-	return e.rec.wireError()
 }
 
 func (r *record) checkWire() error {

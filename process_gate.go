@@ -86,7 +86,7 @@ func (p *Self) lastGate() gate {
 func (p *Self) gatedTurn(e *envelope) {
 	g := p.gate()
 	if g != nil && e.rec.kind != kindCall {
-		_ = g.Begin(turn.Message{Type: e.rec.name, OfPlace: e.rec.ofPlace, ReadOnly: p.onlyReads(e), WireError: e.wireError()})
+		_ = g.Begin(turn.Message{Type: e.rec.name, OfPlace: e.rec.ofPlace, ReadOnly: p.onlyReads(e)})
 	}
 	if p.behaved && p.isEvent(e) {
 		p.behave(e)
@@ -156,7 +156,7 @@ func (p *Self) absent(message any) error {
 func (p *Self) admit(g gate, c *call, gen uint32, kept bool) bool {
 	readOnly := c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)
 	m := turn.Message{Type: c.rec.name, OfPlace: c.rec.ofPlace, NewCall: !kept, KeptCall: kept, ReadOnly: readOnly,
-		WireError: c.rec.wireError(), Stamp: c.stamp}
+		Stamp: c.stamp}
 	if deadline := c.deadline.Load(); deadline != 0 && !kept {
 		now := p.node.sched.Now()
 		m.Now, m.Waited, m.Left = time.Duration(now), time.Duration(now-c.sent), time.Duration(deadline-now)

@@ -371,7 +371,7 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 	}
 	before := a.staged.seq
 	a.calls.markContained()
-	outputs := a.pending
+	outputs := a.behindAwaitedPosts(changes.Items, a.pending)
 	a.pending = nil
 	if len(a.queue) == 0 { // commit then moves each output onto itself, which saves an allocation
 		a.queue = outputs[:0]

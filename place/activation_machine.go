@@ -25,7 +25,7 @@ type hostedMachine struct {
 	engine turn.Machine[banyan.Message]
 	posts  *heldPosts // nil until it is sent a post
 	// stored says that its state is a saved field, and its timeouts are reminders. Otherwise the machine is tagged
-	// place:"-", or a Snapshot method may leave it out, so a stored timeout could fire in the wrong state.
+	// place:"-" and its timeouts are timers, or a Snapshot method may leave it out and it has no timeouts.
 	stored bool
 
 	entry firstEntry

@@ -132,9 +132,6 @@ func (a *activation) Begin(m turn.Message) error {
 }
 
 func (a *activation) beginTurn(m turn.Message) error {
-	if m.WireError != nil {
-		a.reportLocalMessage(m)
-	}
 	if a.standIn != nil && m.NewCall && !a.standIn.admits(m) {
 		return turn.ErrStopping
 	}

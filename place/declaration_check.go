@@ -42,17 +42,19 @@ func checkOptions(x Placed) error {
 	switch x := x.(type) {
 	case interface{ kind() *entityKind }:
 		return x.kind().d.checkOptions(x.kind().d.name, aKind)
-	case interface{ job() *jobType }:
-		if x.job().cron != "" {
-			return x.job().d.checkOptions(x.job().d.name, aCron)
-		}
-		return x.job().d.checkOptions(x.job().d.name, aJob)
-	case *consumer:
+	case interface{ job() *jobType }, *consumer: // see mustHaveValidOptions
 		return nil
 	case *Supervisor:
 		return x.checkOptions()
 	}
 	return x.placed().checkOptions(x.placed().name, aSingleton)
+}
+
+// mustHaveValidOptions checks a job type where it is declared, because it runs without being passed to Start.
+func (t *jobType) mustHaveValidOptions(sort declarationSort) {
+	if err := t.d.checkOptions(t.d.name, sort); err != nil {
+		panic(fmt.Sprintf("place: job %v", err))
+	}
 }
 
 func (t *Supervisor) checkOptions() error {

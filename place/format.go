@@ -118,13 +118,23 @@ func (f *format) open(state any, wait blocking) (savedState, error) {
 	case v.IsNil():
 		return nil, unsavable(errNilState)
 	}
-	var lossy func(error)
-	if f.d.saving != transactional {
-		lossy = f.reportLossy
+	tracker, err := f.track(s, v)
+	if err != nil {
+		return nil, unsavable(err)
 	}
 	restorer, _ := state.(Restorer)
-	judge := func(gaps []codec.Gap, legacy bool) error { return f.judgeGaps(s, gaps, legacy, wait) }
-	return &fieldState{s.typ.New(v, s.rules, lossy), restorer, judge}, nil
+	judge := func(gaps []codec.Gap) error { return f.judgeGaps(s, gaps, wait) }
+	return &fieldState{tracker, restorer, judge}, nil
+}
+
+// track returns the tracker of a state that a constructor has returned.
+func (f *format) track(s *storedType, state reflect.Value) (*codec.Tracker, error) {
+	if f.d.saving == transactional {
+		return s.typ.New(state, s.rules, nil), nil
+	}
+	tracker := s.typ.New(state, s.rules, f.reportLossy)
+	tracker.Exact = f.d.saving.gated() // without a turn to fail, a refusal would lose all of the state
+	return tracker, tracker.Unsaved()
 }
 
 func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
@@ -155,7 +165,7 @@ func (f *format) reportLossy(err error) {
 // see. Another build's Restore converts between that field and one that the data has. Or no recorded build knew the
 // stored field, and it looks renamed: the data is that of an earlier release, in an any, or in a Store that has
 // outlived its cluster.
-func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, legacy bool, wait blocking) error {
+func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, wait blocking) error {
 	var history []codec.Schema
 	for _, g := range gaps {
 		if _, judged := f.gaps.Load(g); judged || g.Dropped && s.restores {
@@ -177,12 +187,8 @@ func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, legacy bool, wait bl
 		case codec.Converted(history, g.Stored, g.Field):
 			return fmt.Errorf(gap+"and another build converts between these: run a build with that Restore method", g.Stored, g.Field, g.Struct)
 		case g.Similar && !s.restores && !slices.ContainsFunc(history, func(s codec.Schema) bool { return s.HasField(g.Stored) }):
-			err := fmt.Errorf(gap+"which looks like a rename: tag that `place:%[1]q`, or if the old value is not needed, declare "+
+			return fmt.Errorf(gap+"which looks like a rename: tag that `place:%[1]q`, or if the old value is not needed, declare "+
 				"place.Drop with the path of %[1]s", g.Stored, g.Field, g.Struct)
-			if !legacy || f.d.saving == transactional { // earlier releases allowed removing one field and adding another
-				return err
-			}
-			f.log.Warn("stored field is unknown", "name", f.name, "error", err)
 		}
 		f.gaps.Store(g, true)
 	}

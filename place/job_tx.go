@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/itemcodec"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/txwork"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -167,6 +168,11 @@ func (t *jobType) deskRow(ctx context.Context, office *office, item store.Item, 
 		}
 		return txRow{to: to, item: item, content: arg}, nil
 	}
+	return t.postToDesk(ctx, to, item, arg, o, key)
+}
+
+// postToDesk returns the post that adds or cancels a job at the desk to.
+func (t *jobType) postToDesk(ctx context.Context, to target, item store.Item, arg reflect.Value, o postOptions, key turn.Key) (txRow, error) {
 	add := newAddJob(item, o)
 	if key.ID != "" {
 		item.ID, item.Instance = keyedJobID(ctx, to, key.ID, add), newInstance()

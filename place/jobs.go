@@ -34,7 +34,7 @@ type jobType struct {
 // jobTypes has the latest declaration of each name.
 var jobTypes sync.Map
 
-// uncheckedCrons has the names that Cron has declared since a node last started: see warnOfOmittedCrons.
+// uncheckedCrons has the names that Cron has declared since a node last started: see checkCrons.
 var uncheckedCrons sync.Map
 
 // Jobs declares a job type: durable background work with an external effect, such as sending mail. Add a job with
@@ -64,7 +64,8 @@ var uncheckedCrons sync.Map
 // cluster-wide limits work only on a node that was started with the job type.
 //
 // Jobs panics if name is empty, run is nil or T cannot be saved; if the function of [LimitBy] or [OnFailure] takes
-// a type other than T; or if [Shared] is combined with another cluster-wide limit.
+// a type other than T; if [Shared] is combined with another cluster-wide limit; or if an option has no effect, or
+// conflicts with another.
 func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOption) *Job[T] {
 	t := &jobType{d: declareJob(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {
@@ -88,6 +89,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOpt
 			panic(fmt.Sprintf("place: Jobs %q: the function of LimitBy or OnFailure takes a %v: use %v", name, arg, t.arg))
 		}
 	}
+	t.mustHaveValidOptions(aJob)
 	jobTypes.Store(name, t)
 	return &Job[T]{t}
 }
@@ -107,6 +109,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOpt
 // of the most recently started node is used.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...JobOption) Placed {
 	t := Jobs(name, run, opts...).jobType
+	t.mustHaveValidOptions(aCron)
 	t.cron = schedule
 	if schedule == "" {
 		t.cron = " " // Start reports that it is invalid
@@ -138,7 +141,7 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // those of [Job.Add].
 //
 // In a handler of a [Transactional] or [Saved] process, Enqueue with self behaves like Add. So does it with
-// self.Context(), unless it has [Named] or [Once], which then apply to the whole job type. In the function of a db
+// self.Context(), except that [Named] and [Once] then apply to the whole job type. In the function of a db
 // transaction, or with its [db.Tx.Context], the job is added once, and only if that commits. If the
 // job, step, log entry or keyed request of ctx runs again, an equal job is not added again.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
@@ -149,7 +152,8 @@ func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 }
 
 // EnqueueOnce adds a job with an idempotency key, so that repeated requests with the same key add only one job. key
-// is the result of [Once] or service.Once. Otherwise EnqueueOnce behaves like [Job.Enqueue] outside a turn.
+// is the result of [Once] or service.Once. Otherwise EnqueueOnce behaves like [Job.Enqueue] with a key: in a turn, the
+// job commits with it.
 func (j *Job[T]) EnqueueOnce(ctx context.Context, key banyan.CallOption, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, false, key)
 }
@@ -192,7 +196,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 	return intercept(ctx, "job", j.d.name, arg, add)
 }
 
-// enqueueDetached adds a job that does not commit with a turn. err is that of making the item.
+// enqueueDetached adds a job whose sender is a desk. err is that of making the item.
 func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o postOptions, err error, key []banyan.CallOption) error {
 	compared := placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
 	return j.addDetached(compared, item, reflect.ValueOf(&arg).Elem(), o, err, key)
@@ -206,6 +210,9 @@ func (t *jobType) addDetached(ctx context.Context, item store.Item, arg reflect.
 			return fmt.Errorf("place: job %q: %w", t.d.name, err)
 		}
 		return nil
+	}
+	if joined := turnForDesk(ctx); joined != nil {
+		return t.sendWithTurn(joined, item, arg, o, err, key)
 	}
 	failed := func() {}
 	if err == nil && len(key) == 0 { // else the key is the cause of the desk's turn
@@ -231,7 +238,7 @@ type addedJob[T any] struct {
 
 // Cancel cancels the job that was added outside a turn with the option [Named] and the given name. It is not an
 // error if there is no such job. A running job is not retried, and is interrupted only if its type is
-// [Interruptible]. In a db transaction, the cancellation is part of that transaction.
+// [Interruptible]. In a db transaction or a turn, the cancellation commits with that.
 //
 // To cancel a job that a handler added, use the function [Cancel].
 func (j *Job[T]) Cancel(ctx context.Context, name string) error {
@@ -242,6 +249,9 @@ func (j *Job[T]) Cancel(ctx context.Context, name string) error {
 }
 
 func (t *jobType) cancelAtDesk(ctx context.Context, name string) error {
+	if joined := turnForDesk(ctx); joined != nil {
+		return t.sendWithTurn(joined, store.Item{}, reflect.Value{}, named(name), nil, nil)
+	}
 	return internals{}.AddOnce(ctx, digestOf("cancel", t.d.name, name), "", func() error {
 		return t.sendToDesk(ctx, store.Item{}, named(name), nil)
 	})

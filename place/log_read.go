@@ -119,7 +119,7 @@ func (l *logType) decode(r reader, e store.LogEntry, v reflect.Value, wait block
 		var gaps []codec.Gap
 		gaps, err = s.typ.UnmarshalEntry(e.Data, v, s.rules, s.earlier, restores)
 		if err == nil {
-			err = local.format.judgeGaps(s, gaps, false, wait)
+			err = local.format.judgeGaps(s, gaps, wait)
 		}
 	} else { // a client does not know the history of the type
 		restores = l.restores()

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -30,11 +29,11 @@ const (
 // SetTimeout implements turn.MachineHost.
 func (m *hostedMachine) SetTimeout(name string, after time.Duration, keepTime bool, event banyan.Message) bool {
 	a := m.a
+	if _, snapshots := a.saved.(*snapshotState); snapshots && !excludesMachine(reflect.TypeOf(a.state)) {
+		m.refuse(errSnapshotTimeout)
+		return true
+	}
 	if !m.stored {
-		if _, fields := a.saved.(*fieldState); !fields && a.firstWarning("timeout", reflect.TypeOf(a.state)) {
-			logqueue.Of(a.tenure.p.node).Warn("timeouts of a state machine with Snapshot are lost when it moves or restarts",
-				"name", a.name, "remedy", "remove Snapshot, and export the fields to save")
-		}
 		return false
 	}
 	isEventTimeout := name == eventTimeout
@@ -49,6 +48,23 @@ func (m *hostedMachine) SetTimeout(name string, after time.Duration, keepTime bo
 	cast, _ := hooks.LeftoverOf(event)
 	m.refuse(Remind(a.self, name, when, reflect.ValueOf(cast.Note).Elem().Interface()))
 	return true
+}
+
+var errSnapshotTimeout = errors.New("it cannot be stored, because Snapshot may leave out the state that it belongs to: " +
+	"remove that method and export the fields to save, or tag the machine `place:\"-\"` if its timeouts may be lost at a restart")
+
+// excludesMachine reports whether the type of a state has a machine that is tagged place:"-".
+func excludesMachine(state reflect.Type) bool {
+	if state.Kind() == reflect.Pointer {
+		state = state.Elem()
+	}
+	if state.Kind() != reflect.Struct {
+		return false
+	}
+	return slices.ContainsFunc(reflect.VisibleFields(state), func(f reflect.StructField) bool {
+		behaved := reflect.TypeFor[banyan.Behaved]()
+		return f.Tag.Get("place") == "-" && (f.Type.Implements(behaved) || reflect.PointerTo(f.Type).Implements(behaved))
+	})
 }
 
 // CancelTimeout implements turn.MachineHost.
@@ -128,9 +144,4 @@ func (m *hostedMachine) refuse(err error) {
 	if w.refused == nil || errors.Is(w.refused, err) { // Remind has refused the turn, but its error does not name the cause
 		w.refused = fmt.Errorf("the timeout of a saved state machine is a reminder: %w", err)
 	}
-}
-
-// firstWarning reports whether the node has not warned of this mistake in this declaration yet.
-func (a *activation) firstWarning(mistake string, message reflect.Type) bool {
-	return a.tenure.p.localMessages.add(localMessage{problem: fmt.Sprint(mistake, " ", a.d.name, " ", message)})
 }

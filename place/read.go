@@ -227,7 +227,7 @@ func openWithoutHistory(d *declaration, state any) (savedState, error) {
 		return nil, err
 	}
 	restorer, _ := state.(Restorer)
-	return &fieldState{t.New(v, rules, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
+	return &fieldState{t.New(v, rules, nil), restorer, func([]codec.Gap) error { return nil }}, nil
 }
 
 // record returns the stored record of a key, unless that has expired.

@@ -28,8 +28,8 @@ import (
 // service.Main or [Start]. Nothing is deleted: a build that declares the name again finds its states.
 //
 // Without Retire, Start rejects a build that lacks a name with stored states and also adds a new saved one, because
-// that looks like a rename, after which all states would read as absent. service.Main likewise rejects a
-// program that has called [Cron], and neither passes the result nor retires its name.
+// that looks like a rename, after which all states would read as absent. Outside tests, a node without a role
+// likewise rejects a program that has called [Cron], and neither passes the result nor retires its name.
 func Retire(name string) Placed { return bundled{&declaration{parts: []Placed{}, retires: name}} }
 
 // retiredIn returns the arguments of Retire.

@@ -44,7 +44,7 @@ type fieldState struct {
 	*codec.Tracker
 	restorer Restorer // may be nil
 	// judge decides about stored data that may have a field under another name. It is nil from begin on.
-	judge func(gaps []codec.Gap, legacy bool) error
+	judge func(gaps []codec.Gap) error
 }
 
 func (s *fieldState) load(version int, data []byte) (differs bool, err error) {
@@ -59,7 +59,7 @@ func (s *fieldState) load(version int, data []byte) (differs bool, err error) {
 	}
 	loaded, err := s.Load(data, convert)
 	if err == nil && len(loaded.Gaps) > 0 {
-		err = s.judge(loaded.Gaps, codec.IsLegacy(data))
+		err = s.judge(loaded.Gaps)
 	}
 	return loaded.Differs, err
 }

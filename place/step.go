@@ -34,7 +34,8 @@ func (a *activation) stepAfterCommit(err error) {
 
 // stepBeforeSend reports that a held output is about to leave.
 func (a *activation) stepBeforeSend(o output) {
-	if _, timers := o.reply.(*heldTimers); timers {
+	switch o.reply.(type) {
+	case *heldTimers, heldForPost:
 		return
 	}
 	if o.reply != nil {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -79,6 +80,7 @@ func (a activity[I, O]) run(r *Run, e entry) (O, error) {
 		case e.State == stepBlocked:
 			e = resolve[O](r, e)
 		case e.State == stepNew:
+			r.checkResultType(e, reflect.TypeFor[O]())
 			e = r.attempt(e, a.policy, a.bind(r, e, a.input))
 		default:
 			// A retry has the same StepID, so it uses the first input if that is stored: a new build may compute

@@ -85,3 +85,20 @@ func TestUnencodableResultParks(t *testing.T) {
 		w.expect(t, "once")
 	}, flow)
 }
+
+func TestStepWithUnsavableResultTypeDoesNotRun(t *testing.T) {
+	type receipt struct{ Done chan bool }
+	var w world
+	flow := workflow.Define("flow", func(r *workflow.Run, what string) (bool, error) {
+		_, err := workflow.Step(r, "charge", func(ctx context.Context, what string) (receipt, error) {
+			_, err := w.do(ctx, what)
+			return receipt{}, err
+		}, what)
+		return true, err
+	})
+	runCluster(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", "charge"))
+		expectStatus(t, c, flow.Of("a"), workflow.Parked, `step "charge" has not run`)
+		w.expect(t, "")
+	}, flow)
+}

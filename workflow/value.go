@@ -94,6 +94,13 @@ func encodeValue[T any](what string, v T) ([]byte, error) {
 	return data, err
 }
 
+// checkResultType parks the run before a step has an effect that could not be recorded.
+func (r *Run) checkResultType(e entry, t reflect.Type) {
+	if _, err := codec.ValueType(t); err != nil {
+		r.fault("step %q has not run, because its result, a %v, cannot be stored: %v", e.Name, t, err)
+	}
+}
+
 // encode and decode park the run if they fail.
 func encode[T any](r *Run, what string, v T) []byte {
 	data, err := encodeValue("the value", v)

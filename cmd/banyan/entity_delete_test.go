@@ -17,6 +17,8 @@ type tally struct{ N int }
 
 type addToTally struct{ N int }
 
+func init() { banyan.RegisterCall[addToTally]("%add_to_tally") }
+
 func (m addToTally) Call(t *tally, _ *banyan.Self) (int, error) {
 	t.N += m.N
 	return t.N, nil

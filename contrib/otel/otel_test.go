@@ -57,6 +57,7 @@ func (balance) Call(w *wallet, _ *banyan.Self) (int64, error) { return w.Cents, 
 
 func init() {
 	banyan.RegisterCall[pay]("%pay")
+	banyan.RegisterCall[balance]("%balance")
 	banyan.RegisterCast[credit]("%credit")
 }
 

@@ -31,6 +31,8 @@ type counter struct{ N int }
 
 type count struct{}
 
+func init() { banyan.RegisterCall[count]("%against_count") }
+
 func (count) Call(c *counter, _ *banyan.Self) (int, error) {
 	c.N++
 	return c.N, nil

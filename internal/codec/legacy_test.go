@@ -143,8 +143,8 @@ func TestStateThatFittedAsTuplesStillFits(t *testing.T) {
 	d := &disk{}
 	d.save(t, tr, Target{Limit: len(writeReleased(t, s).data)})
 	equal(t, read[verbose](t, d), *s)
-	if warnings != 1 {
-		t.Errorf("%d warnings", warnings)
+	if warnings != 0 {
+		t.Errorf("%d warnings, although the state reads back equal", warnings)
 	}
 }
 

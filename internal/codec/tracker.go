@@ -20,7 +20,10 @@ type Tracker struct {
 	rules *Rules
 	lossy func(error) // see encoder
 	// absent has the hidden fields that seem to be dependencies of a program of an earlier release, and are not saved.
-	absent []*field
+	absent  []*field
+	unsaved error // why
+	// Exact refuses a value that does not read back equal, although lossy is set. Set it before Begin.
+	Exact bool
 
 	// As of Begin or the last capture.
 	known  []byte   // the encoding of the known fields, with placeholders for tables
@@ -44,10 +47,21 @@ func (t *Type) New(ptr reflect.Value, rules *Rules, lossy func(error)) *Tracker 
 		}
 		if err != nil {
 			tr.absent = append(tr.absent, f)
-			lossy(at("."+f.goPath, err))
+			tr.unsaved = errors.Join(tr.unsaved, at("."+f.goPath, err))
 		}
 	}
 	return tr
+}
+
+// Unsaved returns an error for each field that New has decided not to save.
+func (t *Tracker) Unsaved() error { return t.unsaved }
+
+// inexact returns encoder.lossy.
+func (t *Tracker) inexact() func(error) {
+	if t.Exact {
+		return nil
+	}
+	return t.lossy
 }
 
 // Loaded describes stored data.
@@ -138,7 +152,7 @@ func (t *Tracker) slot(i int) **Table {
 
 func (t *Tracker) newEncoder(limit int) encoder {
 	buf := make([]byte, 0, len(t.known)+len(t.known)/8+16)
-	return encoder{buf: buf, limit: limit, lossy: t.lossy, absent: t.absent}
+	return encoder{buf: buf, limit: limit, lossy: t.inexact(), absent: t.absent}
 }
 
 func (t *Tracker) encode() ([]byte, error) {

@@ -192,7 +192,7 @@ func (t *Tracker) split(p *plan, data []byte) node {
 // store completes a capture of data, which has placeholders for tables. It changes the tables only if it succeeds.
 func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Capture, err error) {
 	if len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
-		c.Data = t.legacy(len(data), k, to)
+		c.Data = t.legacy(k, to)
 		if c.Data != nil {
 			return c, nil
 		}
@@ -233,13 +233,12 @@ func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Cap
 const idSize = 8
 
 // legacy returns the state as Erlang terms, or nil if they are too large or lose something. A state that was stored
-// in that form may be too large with the names of its fields, and must still be saved. size is its size with them.
-func (t *Tracker) legacy(size int, k *kept, to Target) []byte {
+// in that form may be too large with the names of its fields, and must still be saved.
+func (t *Tracker) legacy(k *kept, to Target) []byte {
 	data := appendLegacy(t.typ.plan, t.state, k)
 	if data == nil || t.lossy == nil || len(data) > to.Limit {
 		return nil
 	}
-	t.lossy(fmt.Errorf("it has %d bytes, and fits only as Erlang terms: move its largest field to a place.Map", size))
 	return data
 }
 

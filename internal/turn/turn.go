@@ -85,9 +85,6 @@ type Message struct {
 	ReadOnly bool
 	// Continues is what a banyan.Behaviour does after a handler. It is read-only if that handler was.
 	Continues bool
-	// WireError is why this call or cast could not have come from another node, with the remedy. It is nil for the cast
-	// of a timer.
-	WireError error
 	// Now is the node's monotonic clock. Waited is how long a new call has been in the mailbox, and Left the time until
 	// its deadline. All are 0 for other messages, and for a call without a deadline.
 	Now, Waited, Left time.Duration

@@ -42,8 +42,19 @@ func TestUselessOptionsAreRefused(t *testing.T) {
 	job := func(opts ...place.JobOption) place.Placed {
 		return place.Jobs("useless", func(context.Context, int) error { return nil }, opts...)
 	}
-	cron := place.Cron("useless", "0 2 * * *", func(context.Context, time.Time) error { return nil },
-		place.OnFailure(func(time.Time, error) scripted { return peek }))
+	for want, declare := range map[string]func(){
+		`"useless": option Limit has no effect`: func() { job(place.Limit(0)) },
+		`"useless": option Role is given twice`: func() { job(place.Role("a"), place.Role("b")) },
+		`"useless": option OnFailure has no effect`: func() {
+			place.Cron("useless", "0 2 * * *", func(context.Context, time.Time) error { return nil },
+				place.OnFailure(func(time.Time, error) scripted { return peek }))
+		},
+	} {
+		func() {
+			defer func() { expectError(t, fmt.Errorf("%v", recover()), want) }()
+			declare()
+		}()
+	}
 	withShop(t, 1, func(s *shop) {
 		for want, placed := range map[string]place.Placed{
 			`"kind": option Prefer has no effect`:       kind(place.Prefer("n0@sim")),
@@ -59,9 +70,6 @@ func TestUselessOptionsAreRefused(t *testing.T) {
 			`"single": option Takeover has no effect`:   single(place.Takeover()),
 			`"tree/child": option Spread has no effect`: child(place.Spread(route.Node)),
 			`the tree has no child "absent"`:            place.Bundle(child(place.Near("absent"))),
-			`"useless": option Limit has no effect`:     job(place.Limit(0)),
-			`"useless": option Role is given twice`:     job(place.Role("a"), place.Role("b")),
-			`"useless": option OnFailure has no effect`: cron,
 		} {
 			expectError(t, s.Update(0, placed), want)
 		}

@@ -44,6 +44,11 @@ type fetcher struct{ load *busyLoad }
 
 type fetchTogether struct{}
 
+func init() {
+	banyan.RegisterCast[crunch]("%crunch")
+	banyan.RegisterCall[fetchTogether]("%fetch_together")
+}
+
 func (fetchTogether) Call(f *fetcher, _ *banyan.Self) (bool, error) {
 	f.load.blocked.Done()
 	f.load.blocked.Wait()

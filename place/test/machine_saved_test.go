@@ -367,8 +367,8 @@ func TestSampleOfMachinesOpens(t *testing.T) {
 
 // snapshotSeat saves itself, and its Restore replaces the machine.
 type snapshotSeat struct {
-	statem.Machine[byte]
-	holds byte
+	statem.Machine[byte] `place:"-"`
+	holds                byte
 }
 
 func (s *snapshotSeat) Snapshot() (int, []byte, error) { return 1, []byte{s.State(), s.holds}, nil }
@@ -410,5 +410,40 @@ func TestRollbackKeepsTimersOfMachineWithSnapshot(t *testing.T) {
 			}
 			c.Pass(600 * time.Millisecond)
 		}
+	}, kind)
+}
+
+// untaggedSeat saves itself, and does not say that its timeouts may be lost.
+type untaggedSeat struct{ statem.Machine[byte] }
+
+func (s *untaggedSeat) Snapshot() (int, []byte, error) { return 1, []byte{s.State()}, nil }
+
+func (s *untaggedSeat) Restore(_ int, data []byte) error {
+	s.Next(data[0])
+	return nil
+}
+
+type freeUntaggedSeat struct{}
+
+func (freeUntaggedSeat) Cast(s *untaggedSeat, _ *banyan.Self) error {
+	s.Next(0)
+	return nil
+}
+
+func TestTimeoutOfMachineWithSnapshotIsRefused(t *testing.T) {
+	kind := buildAs[untaggedSeat](place.Transactional())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		err := turnOf(c.On(0), kind.Of("a"), func(s *untaggedSeat, _ *banyan.Self) error {
+			s.Next(1)
+			statem.StateTimeout(s, time.Second, freeUntaggedSeat{})
+			return nil
+		})
+		expectError(t, err, "Snapshot", `place:"-"`)
+		must(t, turnOf(c.On(0), kind.Of("a"), func(s *untaggedSeat, _ *banyan.Self) error {
+			if s.State() != 0 {
+				t.Error("the seat is held without its timeout")
+			}
+			return nil
+		}))
 	}, kind)
 }

@@ -3,7 +3,7 @@
 package place_test
 
 import (
-	"sync/atomic"
+	"errors"
 	"testing"
 	"time"
 
@@ -33,62 +33,47 @@ func init() {
 	banyan.RegisterCall[nestedCall]("%nested_call")
 }
 
-const localMessageWarning = "message cannot be sent between nodes"
-
-func TestOneNodeReportsMissingRegistration(t *testing.T) {
+func TestOneNodeRefusesUnregisteredMessages(t *testing.T) {
 	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
-		for wantFailures, mode := range map[int64]place.Option{3: place.Transactional(), 0: place.Saved()} {
+		for _, mode := range []place.Option{place.Transactional(), place.Unsaved()} {
 			p := declare(mode)
-			log, failures := &logText{}, new(atomic.Int64)
 			withShop(t, 1, func(s *shop) {
 				ctx := s.ctx(three[0])
-				for range 2 {
-					if err := banyan.Cast(ctx, p.dest, unlistedCast{}); err != nil {
-						t.Fatal(err)
-					}
-					if got, err := banyan.Call(ctx, p.dest, unlistedCall{}); got != 7 || err != nil {
-						t.Fatalf("got %d, %v; want 7", got, err)
-					}
-					if got, err := banyan.Call(ctx, p.dest, opaqueCall{}); got.cents != 7 || err != nil {
-						t.Fatalf("got %v, %v; want 7", got, err)
-					}
-				}
-				for text, want := range map[string]int{
-					localMessageWarning: 3,
-					`banyan.RegisterCall[unlistedCall](\"%unlisted_call\")`: 1,
-					`banyan.RegisterCast[unlistedCast](\"%unlisted_cast\")`: 1,
-					"opaqueReply.cents": 1,
+				_, callErr := banyan.Call(ctx, p.dest, unlistedCall{})
+				_, replyErr := banyan.Call(ctx, p.dest, opaqueCall{})
+				_, heldErr := banyan.Call(ctx, p.dest, do(func(_ *purse, self *banyan.Self) error {
+					return banyan.Cast(self, p.dest, unlistedCast{})
+				}))
+				expectError(t, heldErr, "banyan.RegisterCast[unlistedCast]")
+				for want, err := range map[string]error{
+					`banyan.RegisterCall[unlistedCall]("%unlisted_call")`: callErr,
+					`banyan.RegisterCast[unlistedCast]("%unlisted_cast")`: banyan.Cast(ctx, p.dest, unlistedCast{}),
+					"opaqueReply.cents": replyErr,
 				} {
-					if n := log.count(text); n != want {
-						t.Errorf("the log has %s %d times, want %d", text, n, want)
+					expectError(t, err, want)
+					if !errors.Is(err, banyan.ErrNotRegistered) || !errors.Is(err, banyan.ErrNotDelivered) {
+						t.Errorf("got %v, want ErrNotRegistered and ErrNotDelivered", err)
 					}
 				}
-				if n := failures.Load(); n != wantFailures {
-					t.Errorf("%d test failures, want %d", n, wantFailures)
-				}
-			}, log.option(), countFailures(failures), p.Placed)
+			}, p.Placed)
 		}
 	})
 }
 
-func TestRegisteredAndTimerMessagesAreNotReported(t *testing.T) {
+func TestLocalMessagesNeedNoRegistration(t *testing.T) {
 	purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
-	log, failures := &logText{}, new(atomic.Int64)
 	withShop(t, 1, func(s *shop) {
 		if _, err := banyan.Call(s.ctx(three[0]), purses.Of("ann"), nestedCall{}); err != nil {
 			t.Fatal(err)
 		}
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			banyan.CastAfter[*purse](self, time.Millisecond, timerOnly{})
-			return place.Remind(self, "r", time.Now(), addCents(10))
+			return errors.Join(banyan.Cast(self, banyan.Me[*purse](self), timerOnly{}), place.Remind(self, "r", time.Now(), addCents(10)))
 		}))
 		pass(time.Second)
-		if got := s.must(purses.Of("ann"), peek).Cents; got != 11 {
-			t.Errorf("%d cents, want 11", got)
+		if got := s.must(purses.Of("ann"), peek).Cents; got != 12 {
+			t.Errorf("%d cents, want 12", got)
 		}
-		if n := log.count(localMessageWarning); n != 0 || failures.Load() != 0 {
-			t.Errorf("%d warnings and %d test failures, want none", n, failures.Load())
-		}
-	}, log.option(), countFailures(failures), purses)
+	}, purses)
 }

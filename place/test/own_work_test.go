@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -210,6 +211,38 @@ func TestJobThatAHandlerNamesForItsTypeCanBeCanceled(t *testing.T) {
 		must(t, job.Cancel(c.On(0), "order"))
 		c.Pass(2 * time.Minute)
 		ran.expect(t, "keyed")
+	}, kind, job, servicetest.FewShards())
+}
+
+func TestWorkForAJobTypeCommitsWithTheTurn(t *testing.T) {
+	var ran events
+	job := ran.job("expire")
+	kind := place.Entities("courier", zeroState[courierLog], place.Shards(1))
+	later := place.After(time.Minute)
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		for _, result := range []error{errDeclined, nil, nil} {
+			id := fmt.Sprint(result)
+			must(t, job.Enqueue(c.On(0), "outside "+id, place.Named("outside "+id), later))
+			began := time.Now()
+			err := turnOf(c.On(0), kind.Of("k"), func(_ *courierLog, self *banyan.Self) error {
+				ctx := self.Context()
+				must(t, job.Enqueue(ctx, "named "+id, place.Named(id), later))
+				must(t, job.Enqueue(ctx, "option "+id, place.Once("option "+id), later))
+				must(t, job.EnqueueOnce(ctx, place.Once(id), "once "+id, later))
+				must(t, job.EnqueueOnce(self, place.Once("self "+id), "self "+id, later))
+				must(t, job.Cancel(ctx, "outside "+id))
+				return result
+			})
+			if !errors.Is(err, result) || time.Since(began) >= 2*time.Second { // in virtual time
+				t.Fatalf("got %v after %v, want %v before the wait for the desk times out", err, time.Since(began), result)
+			}
+		}
+		must(t, job.EnqueueOnce(c.On(1), place.Once("<nil>"), "once <nil>", later))
+		c.Pass(2 * time.Minute)
+		want := []string{"named <nil>", "once <nil>", "option <nil>", "outside " + errDeclined.Error(), "self <nil>"}
+		if got := slices.Sorted(slices.Values(ran.all())); !slices.Equal(got, want) {
+			t.Errorf("got the jobs %q, want %q", got, want)
+		}
 	}, kind, job, servicetest.FewShards())
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
@@ -141,11 +142,26 @@ func TestRenameInStoreOfAnotherCluster(t *testing.T) {
 	}, renamed)
 }
 
+func TestRenameInErlangTermsIsRefused(t *testing.T) {
+	type after struct{ Cents int }
+	balance, err := etf.Marshal(5000)
+	must(t, err)
+	data, err := etf.Marshal(etf.List{etf.Tuple{"Balance", balance}})
+	must(t, err)
+	renamed := buildAs[after](place.Saved(&memory{state: &place.State{Data: data}}))
+	withShop(t, 1, func(s *shop) {
+		err := turnOf(s.On(0), renamed.Of("ann"), func(*after, *banyan.Self) error { return nil })
+		expectError(t, err, "has the field Balance and lacks Cents", `place:"Balance"`)
+	}, renamed)
+}
+
 type counting interface{ count() int }
 
 func (a *alarmV1) count() int { a.N++; return a.N }
 
 type countUp struct{}
+
+func init() { banyan.RegisterCall[countUp]("%count_up") }
 
 func (countUp) Call(c counting, _ *banyan.Self) (int, error) { return c.count(), nil }
 
@@ -206,4 +222,30 @@ func TestUnsavableTurnIsRolledBack(t *testing.T) {
 			}
 		}, log.option(), pages)
 	}
+}
+
+func TestSavedStateThatWouldNotReadBackIsRefused(t *testing.T) {
+	type color string
+	type page struct{ Meta any }
+	pages := buildAs[page](place.Saved())
+	type rates struct{ VAT int }
+	type till struct {
+		*rates
+		Cents int
+	}
+	banyan.RegisterCall[handle[till]]("%handle")
+	tills := place.Entities("till", func(context.Context, *banyan.Self) (*till, error) { return &till{rates: &rates{19}}, nil },
+		place.Saved(), place.Shards(1))
+	withShop(t, 1, func(s *shop) {
+		set := func(meta any) error {
+			return turnOf(s.On(0), pages.Of("home"), func(p *page, _ *banyan.Self) error {
+				p.Meta = meta
+				return nil
+			})
+		}
+		must(t, set(map[string]any{"color": "red", "size": 1}))
+		expectError(t, set(color("red")), "field Meta", "banyan.RegisterType")
+		err := turnOf(s.On(0), tills.Of("a"), func(*till, *banyan.Self) error { return nil })
+		expectError(t, err, "field rates", `place:"-"`)
+	}, pages, tills)
 }

@@ -113,6 +113,14 @@ func (s *secret) Restore(version int, data []byte) error {
 
 type write struct{ Text string }
 
+func init() {
+	banyan.RegisterCall[add]("%stock_add")
+	banyan.RegisterCall[write]("%secret_write")
+	banyan.RegisterCall[look]("%mirror_look")
+	banyan.RegisterCast[letter]("%inbox_letter")
+	banyan.RegisterCall[letters]("%inbox_letters")
+}
+
 func (m write) Call(s *secret, _ *banyan.Self) (string, error) {
 	was := s.text
 	if m.Text != "" {

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -210,10 +211,13 @@ func TestExitOfBeforeFailsTest(t *testing.T) {
 	wantText(t, runChild(t), "what service.Before started has exited", "the tree gave up")
 }
 
-type unregistered struct{}
+type writeRecord struct{}
 
-func (unregistered) Call(_ *wallet, self *banyan.Self) (int, error) {
+func init() { banyan.RegisterCall[writeRecord]("%write_record") }
+
+func (writeRecord) Call(_ *wallet, self *banyan.Self) (int, error) {
 	self.Node().Logger().Info("a record of the program")
+	logqueue.Of(self.Node()).Warn("a warning of the library")
 	return 0, nil
 }
 
@@ -223,14 +227,14 @@ func TestLogFilter(t *testing.T) {
 		saved := place.Entities("saved", newWallet, place.Saved(), place.Shards(4))
 		servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 			node := c.Where(saved, "k")
-			_, _ = banyan.Call(c.On(node), saved.Of("k"), unregistered{})
+			_, _ = banyan.Call(c.On(node), saved.Of("k"), writeRecord{})
 			c.Kill(node)
 			t.Error("the failure")
 		}, saved)
 		return
 	}
 	out := runChild(t)
-	wantText(t, out, "a record of the program", "message cannot be sent between nodes", "the failure")
+	wantText(t, out, "a record of the program", "a warning of the library", "the failure")
 	if strings.Count(out, "level=") != 2 {
 		t.Errorf("want two log records, got:\n%s", out)
 	}

@@ -70,6 +70,7 @@ func (falseRead) Call(c *newCart, _ *banyan.Self) (int, error) {
 func init() {
 	banyan.RegisterCall[oldAdd]("add")
 	banyan.RegisterCall[newAdd]("add")
+	banyan.RegisterCall[falseRead]("false_read")
 	banyan.RegisterCall[setCoupon]("set_coupon")
 	banyan.RegisterType[oldReceipt]("receipt")
 	banyan.RegisterType[newReceipt]("receipt")

@@ -22,6 +22,8 @@ var carts = place.Entities("cart", NewCart)
 
 type AddItem struct{ Item string }
 
+func init() { banyan.RegisterCall[AddItem]("%add_item") }
+
 type tenantKey struct{}
 
 func init() { banyan.Carry[string]("tenant", tenantKey{}) }
