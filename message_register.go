@@ -80,8 +80,8 @@ type constructor struct {
 // it another form. A struct with unexported fields, such as netip.Addr, travels by its text, binary or JSON marshalers.
 // A generated protobuf message travels in protobuf's format. Declared types in interfaces need RegisterType.
 //
-// It panics when two types of one server have the same name (tuples: and number of fields), and when the type cannot be
-// sent; call it at start-up.
+// It panics when two types of one server have the same name (tuples: and number of fields); call it at start-up.
+// A field that cannot be encoded, such as an unexported one, fails each call to another node.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
 	register(callRecord[S, R, Q](), name)
 }
