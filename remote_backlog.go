@@ -94,6 +94,8 @@ func (s *Signal) unsendable(err error) *Signal {
 	switch text := guard.ErrorText(err); {
 	case s.Op == OpExit || s.Op == OpExit2 || s.Op == OpDown:
 		instead.Reason = &RemoteError{Text: "the message cannot be sent: " + text}
+	case s.Op == OpSpawnReply && s.Reason != nil:
+		instead.Reason = nil // Err remains
 	case s.Body.Kind == BodyReply:
 		instead.Body.Value, instead.Body.Typed, instead.Body.Err = nil, false, fmt.Errorf("%w: %s", ErrReplyLost, text)
 	default:

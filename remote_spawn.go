@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -126,7 +125,7 @@ func (c *constructor) missing(args bool) error {
 
 // SpawnFunc starts a process on another node, or on this one, that runs a function of Erlang's kind, spawn(Node, Module, Function, Args), and
 // waits until it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout.
-// So does Name, except on an Erlang node. A function that is not there is no error: the process starts, and ends with *UndefinedError.
+// So does Name; for an Erlang node it is ErrBadArgument. A function that is not there is no error: the process starts, and ends with *UndefinedError.
 func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opts ...SpawnOption) (PID, error) { //lint:any terms
 	n := nodeOf(ctx)
 	if n == nil {
@@ -228,7 +227,7 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req SpawnRequest, name Atom, self *Self, run bool) (*spawning, error) {
 	l, err := n.link(ctx, from, node, 0)
 	if err == nil && name != "" {
-		name, err = l.spawnName(ctx, from, name)
+		err = l.checkSpawnName(ctx, from)
 	}
 	if err == nil {
 		err = l.awaitArgs(ctx, from, req.Args)
@@ -262,14 +261,13 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 	return s, nil
 }
 
-// spawnName returns name if the peer can give it to a new process, and otherwise "".
-func (l *remoteNode) spawnName(ctx context.Context, from caller, name Atom) (Atom, error) {
+// checkSpawnName fails unless the peer can give a name to a new process.
+func (l *remoteNode) checkSpawnName(ctx context.Context, from caller) error {
 	if err := l.awaitGreeting(ctx, from, 0, hintTime); err != nil || l.banyan.Load() {
-		return name, err
+		return err
 	}
-	logqueue.Of(l.n).Warn("the option Name is ignored by an Erlang node", "name", string(name),
-		"target", string(l.name), "remedy", "let the process register itself")
-	return "", nil
+	return fmt.Errorf("%w: an Erlang node does not take the option Name: remove it, and let the process register itself",
+		ErrBadArgument)
 }
 
 // waitOver waits for w as long as ctx and the caller's process allow; if they do not, giveUp is called, which must wake it.
@@ -463,7 +461,7 @@ func (n *Node) spawnConstructor(l *remoteNode, s *Signal, opt SpawnOption, reply
 		n.spawnDead(l, s, req.Bad)
 		return
 	}
-	told := false
+	from, ref, told := s.From, s.Ref, false
 	early := spawnOption(func(c *spawnConfig) {
 		ready := c.ready
 		c.early = !ours
@@ -472,12 +470,24 @@ func (n *Node) spawnConstructor(l *remoteNode, s *Signal, opt SpawnOption, reply
 	started := n.goroutines.start(func() { // a constructor may take its time
 		_, err := c.start(n, req.Value, []SpawnOption{opt, early})
 		if err != nil && !told { // else the process has told by its end
-			reply(PID{}, spawnFailed(err))
+			l.constructorFailed(from, ref, err)
 		}
 	})
 	if !started {
 		reply(PID{}, "system_limit")
 	}
+}
+
+// constructorFailed answers a spawn with an error. A peer that keeps types gets it whole, as it gets an exit reason.
+func (l *remoteNode) constructorFailed(to PID, ref Reference, err error) {
+	reply := &Signal{Op: OpSpawnReply, To: to, Ref: ref, Err: spawnFailed(err)}
+	if op, ok := err.(*OpError); ok && op != nil && op.Op == "spawn" { // the caller adds its own
+		err = op.Err
+	}
+	if l.keepsTypes() {
+		reply.Reason = err
+	}
+	l.control(reply)
 }
 
 // spawnFailed is an error in the answer to a spawn, which has room for an atom: its code, with the text if there is more to

@@ -2,6 +2,8 @@
 
 package banyan
 
+import "cmp"
+
 // spawned is the answer to a spawn.
 func (t *remoteTable) spawned(l *remoteNode, sig *Signal) {
 	l.mu.Lock()
@@ -13,7 +15,7 @@ func (t *remoteTable) spawned(l *remoteNode, sig *Signal) {
 	switch {
 	case sig.Err != "":
 		if s != nil {
-			s.report(PID{}, spawnError(sig.Err))
+			s.report(PID{}, cmp.Or(sig.Reason, spawnError(sig.Err)))
 		}
 	case s == nil:
 		l.abandonSpawned(sig)

@@ -77,7 +77,7 @@ type Signal struct {
 	Name      Atom // in place of To (OpSendName, OpMonitor, OpDemonitor) or of From (OpDown); of the new process (OpSpawn)
 	Ref       Reference
 	ID        uint64
-	Reason    error // an exit reason; nil is normal
+	Reason    error // an exit reason; nil is normal. With Err, between Banyan nodes: the error of a constructor, or nil
 	Body      Body
 	Spawn     *SpawnRequest
 	Linked    bool

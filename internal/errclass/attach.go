@@ -25,10 +25,12 @@ func field(err error) *string {
 }
 
 // Set attaches a class to an error that has just been decoded. It does nothing unless err stands for an error of
-// another node.
+// another node, or is a panic.
 func Set(err error, class []byte) {
 	if f := field(err); f != nil {
 		*f = string(class)
+	} else if p, ok := err.(*banyan.PanicError); ok && p != nil && p.Err == nil {
+		setPanicValue(p, class)
 	}
 }
 

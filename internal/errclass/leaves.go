@@ -123,9 +123,13 @@ func withLeaves(class []byte, err, omitted error) []byte {
 		return class
 	}
 	coded, _ := banyan.ErrorByCode(code)
+	found := leavesOf(err, coded)
+	if p := panicIn(err); p != nil {
+		found = leavesOfPanic(err, p)
+	}
 	var leaves Leaves
-	for kind, name := range leavesOf(err, coded).all() {
-		if omitted == nil || kind != kindStandard || name != omitted.Error() {
+	for kind, name := range found.all() {
+		if omitted == nil || !standsFor(kind, name, omitted) {
 			leaves.add(kind, name)
 		}
 	}
@@ -136,6 +140,15 @@ func withLeaves(class []byte, err, omitted error) []byte {
 		class = unclassified(code).Encode()
 	}
 	return leaves.after(class)
+}
+
+// standsFor reports whether a leaf is one of standard, or a code of the runtime that matches it.
+func standsFor(kind byte, name string, target error) bool {
+	if kind == kindCode && isRuntimeCode(name) {
+		coded, _ := banyan.ErrorByCode(name)
+		return errors.Is(coded, target)
+	}
+	return kind == kindStandard && name == target.Error()
 }
 
 func (l Leaves) after(verdict []byte) []byte {

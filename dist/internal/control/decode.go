@@ -121,7 +121,7 @@ func (r *reader) elements(op int64, m *Message, token bool) {
 		r.spawn(m)
 		r.skip(token)
 	case opSpawnReply, opSpawnReplyTT:
-		r.spawnReply(s)
+		r.spawnReply(m)
 		r.skip(token)
 	case opUnlinkID, opUnlinkIDAck:
 		s.Op = banyan.OpUnlink
@@ -188,12 +188,15 @@ func (r *reader) flags() (uint64, error) {
 }
 
 // spawnReply reads {31, Ref, To, Flags, PidOrAtom}.
-func (r *reader) spawnReply(s *banyan.Signal) {
+func (r *reader) spawnReply(m *Message) {
+	s := &m.Signal
 	s.Op, s.Ref, s.To = banyan.OpSpawnReply, r.ref(), r.pid()
 	flags := r.int()
 	s.Linked, s.Monitored = flags&spawnLinked != 0, flags&spawnMonitored != 0
 	s.From, s.Err = r.pidOrName()
 	if s.Err == "" {
 		r.mustBe(s.From, r.ends.Peer)
+	} else if flags&spawnReason != 0 {
+		m.Payload = Reason
 	}
 }

@@ -94,8 +94,8 @@ func Encode(e *etf.Encoder, nobody banyan.PID, s *banyan.Signal, f Forms) (Paylo
 	case banyan.OpSpawn:
 		return Args, spawn(e, s)
 	case banyan.OpSpawnReply:
-		spawnReply(e, s)
-		return NoPayload, e.Err()
+		payload := spawnReply(e, s)
+		return payload, e.Err()
 	}
 	return 0, fmt.Errorf("%w: operation %d", ErrSignal, s.Op)
 }
@@ -192,8 +192,12 @@ func spawn(e *etf.Encoder, s *banyan.Signal) error {
 }
 
 // spawnReply writes {31, Ref, To, Flags, PidOrAtom}.
-func spawnReply(e *etf.Encoder, s *banyan.Signal) {
+func spawnReply(e *etf.Encoder, s *banyan.Signal) Payload {
 	var flags int64
+	payload := NoPayload
+	if s.Err != "" && s.Reason != nil {
+		flags, payload = spawnReason, Reason
+	}
 	if s.Linked {
 		flags |= spawnLinked
 	}
@@ -205,4 +209,5 @@ func spawnReply(e *etf.Encoder, s *banyan.Signal) {
 	e.PID(s.To)
 	e.Int(flags)
 	pidOrName(e, s.From, s.Err)
+	return payload
 }

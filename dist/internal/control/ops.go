@@ -39,6 +39,7 @@ const (
 const (
 	spawnLinked    = 1
 	spawnMonitored = 2
+	spawnReason    = 64 // only between Banyan nodes: the error follows as a payload, like an exit reason
 )
 
 // Flags of ALTACT_SIG_SEND (OTP 28). Others are ignored, as OTP demands of receivers.
