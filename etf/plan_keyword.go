@@ -20,6 +20,7 @@ func (s *keywordPlan) enc(e *Encoder, p unsafe.Pointer) error {
 	if err := e.enter(); err != nil {
 		return err
 	}
+	e.hintOptional(&s.keyed)
 	e.List(present(e, s.fields, p))
 	for i := range s.fields {
 		f := &s.fields[i]
@@ -42,7 +43,7 @@ func (s *keywordPlan) enc(e *Encoder, p unsafe.Pointer) error {
 
 // dec takes the keys it knows in any order. Of several pairs with one key the first counts, as in Erlang's proplists.
 func (s *keywordPlan) dec(d *Decoder, p unsafe.Pointer) error {
-	start := d.pos
+	start, optional := d.pos, d.optionalKeys()
 	seen := make([]bool, len(s.fields))
 	expect := 0
 	err := d.eachPair(func(key string) error {
@@ -71,7 +72,7 @@ func (s *keywordPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			if err := s.fields[i].missing(d, start, p); err != nil {
 				return err
 			}
-			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen); err != nil {
+			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen, optional); err != nil {
 				return err
 			}
 		}

@@ -24,6 +24,7 @@ func (s *mapPlan) enc(e *Encoder, p unsafe.Pointer) error {
 	if s.omits {
 		n = present(e, s.fields, p)
 	}
+	e.hintOptional(&s.keyed)
 	e.Map(s.names + n)
 	if s.names == 1 {
 		if err := e.atom(structKey); err != nil {
@@ -52,7 +53,7 @@ func (s *mapPlan) enc(e *Encoder, p unsafe.Pointer) error {
 // dec takes the keys it knows in any order. A map without '__struct__' will do, so that Erlang code can send plain
 // maps; one with another '__struct__' will not.
 func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
-	start := d.pos
+	start, optional := d.pos, d.optionalKeys()
 	n, err := d.MapHeader()
 	if err != nil {
 		return err
@@ -117,7 +118,7 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			if err := s.fields[i].missing(d, start, p); err != nil {
 				return err
 			}
-			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen); err != nil {
+			if err := d.noteMissing(&s.keyed, &s.fields[i], start, seen, optional); err != nil {
 				return err
 			}
 		}

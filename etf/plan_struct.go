@@ -49,10 +49,10 @@ func (c *compiler) structAs(p *plan, path string, form typereg.Form, name string
 		}
 		p.enc, p.dec = s.enc, s.dec
 	case typereg.Keyword:
-		s := &keywordPlan{keyed{p.typ, fields}}
+		s := &keywordPlan{newKeyed(p.typ, fields)}
 		p.enc, p.dec = s.enc, s.dec
 	default:
-		s := &mapPlan{keyed: keyed{p.typ, fields}}
+		s := &mapPlan{keyed: newKeyed(p.typ, fields)}
 		if form == typereg.Struct {
 			s.name, s.names = Atom(name), 1
 		}

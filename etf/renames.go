@@ -3,11 +3,13 @@
 package etf
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/hint"
 	"github.com/banyan-go/banyan/internal/renamed"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -16,7 +18,8 @@ import (
 // unknown or a missing key. These are exempt:
 //
 //   - Terms of Erlang nodes, which may have any keys.
-//   - A field with omitempty, whose key is missing whenever it is empty.
+//   - A field with omitempty, whose key is also missing if it is empty, unless a hint.Optional shows that the sender
+//     lacks it.
 //   - Banyan's own messages, whose changes are made to be compatible.
 
 // maxDifferences bounds each list of a message. Further differences are not compared.
@@ -32,6 +35,47 @@ type differences struct {
 type keyed struct {
 	typ    reflect.Type
 	fields []fieldPlan
+	// optional is the payload of its hint.Optional, or "" if it needs none.
+	optional string
+}
+
+func newKeyed(t reflect.Type, fields []fieldPlan) keyed {
+	var keys []string
+	for _, f := range fields {
+		if f.omit != nil && !typereg.IsOwnMessage(t) {
+			keys = append(keys, string(f.key))
+		}
+	}
+	return keyed{t, fields, strings.Join(keys, ",")}
+}
+
+// hintOptional is called before the container of s is written.
+func (e *Encoder) hintOptional(s *keyed) {
+	if s.optional != "" && e.hints != nil {
+		e.hints.AddOptional(len(e.buf), s.optional)
+	}
+}
+
+// optionalKeys returns the hint.Optional of the container that is read next, or nil.
+func (d *Decoder) optionalKeys() []byte {
+	if d.hints == nil {
+		return nil
+	}
+	keys, _ := d.hints.Take(d.pos, hint.Optional)
+	return keys
+}
+
+// mayBeOmitted reports whether the sender may have a field although its key is missing.
+func (f *fieldPlan) mayBeOmitted(optional []byte) bool {
+	if optional == nil {
+		return f.omit != nil
+	}
+	for key := range bytes.SplitSeq(optional, []byte(",")) {
+		if string(key) == string(f.key) {
+			return true
+		}
+	}
+	return false
 }
 
 type unknownField struct {
@@ -72,9 +116,10 @@ func (d *Decoder) skipUnknown(s *keyed, key string) error {
 	return nil
 }
 
-// noteMissing is called for each field of s whose key is not in the container at start. seen are those that are.
-func (d *Decoder) noteMissing(s *keyed, f *fieldPlan, start int, seen []bool) error {
-	if !d.fromGo || f.omit != nil || typereg.IsOwnMessage(s.typ) {
+// noteMissing is called for each field of s whose key is not in the container at start. seen are those that are,
+// and optional is the result of optionalKeys.
+func (d *Decoder) noteMissing(s *keyed, f *fieldPlan, start int, seen []bool, optional []byte) error {
+	if !d.fromGo || f.mayBeOmitted(optional) || typereg.IsOwnMessage(s.typ) {
 		return nil
 	}
 	if d.differences == nil {

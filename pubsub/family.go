@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/renamed"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -123,8 +124,12 @@ func decode[T any](node *banyan.Node, p payload) (T, error) {
 		return v, nil
 	}
 	if len(p.exact) > 0 {
-		if friend.Of[etf.Encoder]().UnmarshalExact(p.data, p.exact, &v, node) == nil {
+		err := friend.Of[etf.Encoder]().UnmarshalExact(p.data, p.exact, &v, node)
+		if err == nil {
 			return v, nil
+		}
+		if errors.Is(err, renamed.ErrField) { // the term alone may not show that
+			return zero, fmt.Errorf("decode as %v: %w", reflect.TypeFor[T](), err)
 		}
 		v = zero // the publisher may have another T, whose term still fits
 	}

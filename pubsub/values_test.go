@@ -3,11 +3,13 @@
 package pubsub_test
 
 import (
+	"errors"
 	"reflect"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/renamed"
 	"github.com/banyan-go/banyan/pubsub"
 )
 
@@ -71,6 +73,24 @@ func TestUntypedSubscriberOfTypedTopic(t *testing.T) {
 		settle()
 		if got, _, err := in.take(); !reflect.DeepEqual(got, []any{term}) {
 			t.Errorf("got %#v, %v", got, err)
+		}
+	})
+}
+
+func TestRenamedOptionalFieldFailsTheSubscription(t *testing.T) {
+	type before struct {
+		Coupon string `etf:",omitempty"`
+	}
+	type after struct {
+		Voucher string `etf:",omitempty"`
+	}
+	published, subscribed := pubsub.NewTopics[before]("offers"), pubsub.NewTopics[after]("offers")
+	fiveNodes(t, func(t *testing.T, w world) {
+		in := subscribe(t, w.On(1), subscribed, "t")
+		check(t, published.Publish(w.On(0), "t", before{"a"}))
+		settle()
+		if got, _, err := in.take(); len(got) > 0 || !errors.Is(err, renamed.ErrField) {
+			t.Errorf("got %v, %v", got, err)
 		}
 	})
 }

@@ -27,6 +27,10 @@ const (
 	ErrorClass Code = 19
 	// Fields is on the result of a marshaler: see Writer.AddFields.
 	Fields Code = 20
+	// Optional is on a struct: see Writer.AddOptional.
+	Optional Code = 21
+	// sameOptional stands for an Optional. Its payload is one byte, the number of an earlier hint with that code.
+	sameOptional Code = 22
 )
 
 const (
@@ -64,6 +68,8 @@ type Writer struct {
 	buf   []byte
 	last  int // the offset of the latest hint
 	types []string
+	// optional has the payloads of the first maxTypes hints with the code Optional.
+	optional []string
 
 	// TermsOnly refuses values that have no valid term, such as a NaN.
 	TermsOnly bool
@@ -75,6 +81,7 @@ func (w *Writer) Reset(base int) {
 		w.buf = nil
 	}
 	w.buf, w.last, w.types = w.buf[:0], base, w.types[:0]
+	w.optional = w.optional[:0]
 }
 
 // Bytes returns the list, which is valid until the next call of another method.
@@ -116,6 +123,19 @@ func (w *Writer) AddType(at int, descriptor string) {
 	w.addPayload(at, Type, []byte(descriptor))
 }
 
+// AddOptional adds the keys that a struct omits when they are empty, separated by commas. A reader can then tell an
+// empty field from one that the sender does not have.
+func (w *Writer) AddOptional(at int, keys string) {
+	if i := slices.Index(w.optional, keys); i >= 0 {
+		w.addPayload(at, sameOptional, []byte{byte(i)})
+		return
+	}
+	if len(w.optional) < maxTypes {
+		w.optional = append(w.optional, keys)
+	}
+	w.addPayload(at, Optional, []byte(keys))
+}
+
 // Mark returns the end of the list, for Insert.
 func (w *Writer) Mark() int { return len(w.buf) }
 
@@ -134,6 +154,8 @@ type Reader struct {
 	rest  []byte
 	last  int // the offset of the hint before rest
 	types [][]byte
+	// optional is like Writer.optional.
+	optional [][]byte
 }
 
 var errInvalid = errors.New("invalid list of hints")
@@ -141,7 +163,8 @@ var errInvalid = errors.New("invalid list of hints")
 // Reset checks a list for the message between the offsets base and end. r refers to list until the next Reset.
 func (r *Reader) Reset(list []byte, base, end int) error {
 	clear(r.types)
-	r.rest, r.last, r.types = nil, base, r.types[:0]
+	clear(r.optional)
+	r.rest, r.last, r.types, r.optional = nil, base, r.types[:0], r.optional[:0]
 	at, stacked := base, 0
 	for rest := list; len(rest) > 0; {
 		h, ok := parse(rest)
@@ -158,6 +181,12 @@ func (r *Reader) Reset(list []byte, base, end int) error {
 		if h.code == Type && len(r.types) < maxTypes {
 			r.types = append(r.types, h.payload)
 		}
+		if h.code == Optional && len(r.optional) < maxTypes {
+			r.optional = append(r.optional, h.payload)
+		}
+		if h.code == sameOptional && (len(h.payload) != 1 || int(h.payload[0]) >= len(r.optional)) {
+			return errInvalid
+		}
 		at, rest = at+int(h.delta), h.rest
 	}
 	r.rest = list
@@ -169,6 +198,9 @@ func (r *Reader) Clone(start int) *Reader {
 	c := &Reader{rest: slices.Clone(r.rest), last: r.last - start}
 	for _, t := range r.types {
 		c.types = append(c.types, slices.Clone(t))
+	}
+	for _, keys := range r.optional {
+		c.optional = append(c.optional, slices.Clone(keys))
 	}
 	return c
 }
@@ -186,6 +218,8 @@ func (r *Reader) Take(at int, c Code) (payload []byte, ok bool) {
 			h.code, h.payload = Type, r.types[h.code-firstTypeIndex]
 		case h.code >= firstShortType:
 			h.code, h.payload = Type, shortTypes[h.code-firstShortType:][:1]
+		case h.code == sameOptional:
+			h.code, h.payload = Optional, r.optional[h.payload[0]]
 		}
 		found := last == at && h.code == c
 		if found || last < at {
