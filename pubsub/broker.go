@@ -49,14 +49,18 @@ type broker struct {
 	monitored map[banyan.PID]bool // other brokers; used only by the process
 
 	mu       sync.Mutex
-	serial   uint64            // the last entry ID or stream number
+	serial   uint64            // the last entry ID, stream number or serial of a peer
 	local    map[uint64]*entry // what this node announces
 	joined   int               // how many of local are members
 	topics   map[key]*topic    // those with local subscribers
 	rosters  map[key]*roster   // those with members on any node, or local watchers
 	peers    map[banyan.Atom]*peer
 	absences absences
+	history  history
 	progress signal // a peer has acknowledged a batch, sent one, or was dropped
+
+	// publishers are the other brokers that have introduced themselves, and may still send messages or report losses.
+	publishers map[banyan.PID]bool
 }
 
 // signal wakes all goroutines that wait for a change. The mutex of the state that changes guards it.
@@ -90,6 +94,7 @@ func brokerFor(ctx context.Context, k key) (*broker, error) {
 		v, ok = brokers.LoadOrStore(node, &broker{
 			node: node, counts: live.Of(node), done: make(chan struct{}), monitored: map[banyan.PID]bool{}, local: map[uint64]*entry{},
 			topics: map[key]*topic{}, rosters: map[key]*roster{}, peers: map[banyan.Atom]*peer{},
+			publishers: map[banyan.PID]bool{},
 		})
 	}
 	b := v.(*broker)
@@ -144,7 +149,7 @@ func (b *broker) flush(ctx context.Context) {
 		}
 	}
 	if _, err := banyan.Call(b.node.Context(ctx), b.ref, barrier{}, banyan.Timeout(peerWait)); err == nil {
-		_ = b.await(ctx, func(p *peer) bool { return len(p.queue) > 0 || len(p.lost) > 0 || p.inFlight != nil })
+		_ = b.await(ctx, func(p *peer) bool { return len(p.queue) > 0 || len(p.lost)+len(p.unsent) > 0 || p.inFlight != nil })
 	}
 }
 
@@ -189,7 +194,6 @@ func (b *broker) Info(self *banyan.Self, m any) error {
 	case banyan.NodeUp:
 		b.peerOf(self, m.Node)
 	case banyan.NodeDown:
-		b.absences.disconnected(m.Node)
 		b.replacePeer(self, m.Node)
 	case banyan.Down:
 		delete(b.monitored, m.PID)

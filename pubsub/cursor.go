@@ -4,19 +4,16 @@ package pubsub
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/banyan-go/banyan"
 )
 
 // topic is the log of the messages that a local subscriber has yet to read. All subscribers share it, so a message is
 // stored once however many there are.
 type topic struct {
 	entry *entry
-	// publishers are the other brokers that have sent messages. broker.mu guards it.
-	publishers []banyan.PID
 
 	mu      sync.Mutex
 	cursors []*cursor
@@ -68,10 +65,12 @@ type cursor struct {
 	broker *broker
 	topic  *topic
 	wake   chan struct{} // has room for one value; closed with the cursor
+	covers coverage      // guarded by broker.mu
 
 	// Guarded by topic.mu.
 	next    uint64
-	index   int // in topic.cursors, until it is closed
+	gap     uint64 // the position at which this subscriber alone has missed messages, or math.MaxUint64
+	index   int    // in topic.cursors, until it is closed
 	waiting bool
 	closed  bool
 }
@@ -92,7 +91,8 @@ func (b *broker) subscribe(k key) (*cursor, error) {
 	b.counts.Subscribers.Add(1)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := &cursor{broker: b, topic: t, wake: make(chan struct{}, 1), next: t.first + uint64(len(t.log)), index: len(t.cursors)}
+	c := &cursor{broker: b, topic: t, wake: make(chan struct{}, 1), next: t.first + uint64(len(t.log)), index: len(t.cursors),
+		gap: math.MaxUint64}
 	t.cursors = append(t.cursors, c)
 	return c, nil
 }
@@ -142,6 +142,8 @@ func (c *cursor) poll() (_ *record, wait bool, _ error) {
 	case c.next < t.first:
 		return nil, false, fmt.Errorf("%w: more than %d messages or %d MiB were unread; subscribe again",
 			ErrLagged, maxUnread, maxUnreadBytes>>20)
+	case c.next == c.gap:
+		return nil, false, fmt.Errorf("%w: a node has published before it learned of the subscription; subscribe again", ErrLagged)
 	case c.next == t.first+uint64(len(t.log)):
 		select {
 		case <-c.broker.done:

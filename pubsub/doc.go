@@ -56,8 +56,11 @@
 // connection closes. When the nodes reconnect, the subscriptions of the topics concerned fail with [ErrLagged], before
 // any later message. The others stay open.
 //
-// A node that has crashed cannot say what was lost. If a node restarts or stays away for 30 seconds, without having
-// stopped gracefully, the topics on which messages have arrived from it fail with ErrLagged.
+// A node that has crashed cannot say what was lost. If a node that uses this package restarts or stays away for 30
+// seconds, without having stopped gracefully, all subscriptions on the other nodes fail with ErrLagged.
+//
+// A subscription also fails if a node publishes to its topic before the two nodes first connect. One that began after
+// the message stays open.
 //
 // The members of a node are removed when the connection to it closes, and return when it reconnects. Package cluster,
 // which every service runs, closes the connection to a node that is powered off, paused or cut off within a few
@@ -81,7 +84,8 @@
 //
 // A message is encoded once, sent once to each node that has subscribers, and decoded by each subscriber. The first
 // subscriber of a topic on a node, the last one to close, and each join and leave send one small update to every node
-// that uses this package. Each of those nodes stores all members. Nothing is sent or scheduled while idle.
+// that uses this package. A node that has published to the topic answers the first subscriber with one. Each node
+// stores all members. Nothing is sent or scheduled while idle.
 //
 // # Debugging
 //

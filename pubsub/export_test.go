@@ -17,7 +17,7 @@ func Retained(node *banyan.Node) int {
 		t.mu.Unlock()
 	}
 	for _, p := range b.peers {
-		n += len(p.adds) + len(p.removes) + len(p.queue) + p.queueBytes + len(p.entries) + len(p.topics) + len(p.lost)
+		n += len(p.adds) + len(p.removes) + len(p.queue) + p.queueBytes + len(p.entries) + len(p.topics) + len(p.lost) + len(p.unsent)
 	}
 	return n
 }

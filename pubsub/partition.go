@@ -6,10 +6,9 @@ package pubsub
 //
 //   - The publishing node knows what was missed. While a broker is away, it records the topics that it publishes to,
 //     and reports them as lost when that broker returns, before any later message.
-//   - A broker that starts during a partition does not know who is away. The other side says so when they meet, and
-//     gets the topics that were published to before the connection.
-//   - A broker that does not return reports nothing. So the subscribing node records which brokers have published to
-//     each topic. If one of them is killed, replaced, or away for reconnectWait, the topic may have lost messages.
+//   - If it has never met the other broker, its history shows what was missed: see history.go.
+//   - A broker that does not return reports nothing, and it may have published to any topic just before. So if one is
+//     killed, replaced, or away for reconnectWait, the subscribing node reports all its topics as lost.
 //
 // A broker that stops gracefully has flushed its queues, so its exit is no loss.
 
@@ -36,8 +35,7 @@ type absences struct {
 	missed map[key]uint64        // the clock at the last message of each topic; empty while no broker is away
 	all    uint64                // a broker that has left by this clock has missed topics that are not in missed
 
-	order  map[key]int          // the first maxMissedTopics topics that this broker has published to, numbered from 0
-	parted map[banyan.Atom]bool // nodes that have disconnected, and whose broker has not introduced itself since
+	unsent map[banyan.PID]map[key]time.Time // for each broker in since, the peer.unsent that it has left with
 }
 
 // leave records that the broker of p is away, with what it has not acknowledged.
@@ -47,10 +45,11 @@ func (a *absences) leave(p *peer) {
 	}
 	if a.since == nil {
 		a.since, a.missed = map[banyan.PID]uint64{}, map[key]uint64{}
+		a.unsent = map[banyan.PID]map[key]time.Time{}
 	}
 	if len(a.since) == maxAbsent {
 		oldest := slices.Min(slices.Collect(maps.Values(a.since)))
-		maps.DeleteFunc(a.since, func(_ banyan.PID, since uint64) bool { return since == oldest })
+		a.forget(func(pid banyan.PID) bool { return a.since[pid] == oldest })
 	}
 	a.clock++
 	a.since[p.pid] = a.clock
@@ -58,6 +57,7 @@ func (a *absences) leave(p *peer) {
 		p.markBatchLost(*p.sending)
 	}
 	p.discardQueue()
+	a.unsent[p.pid] = p.unsent
 	for k := range p.lost {
 		a.published(k)
 	}
@@ -68,14 +68,6 @@ func (a *absences) leave(p *peer) {
 
 // published records a message for the brokers that are away.
 func (a *absences) published(k key) {
-	if len(a.order) < maxMissedTopics {
-		if a.order == nil {
-			a.order = map[key]int{}
-		}
-		if _, known := a.order[k]; !known {
-			a.order[k] = len(a.order)
-		}
-	}
 	if len(a.since) == 0 {
 		return
 	}
@@ -86,21 +78,13 @@ func (a *absences) published(k key) {
 	}
 }
 
-// back queues the report for the broker of p, which has just introduced itself. parted says that it may have had
-// subscribers during a partition.
-func (a *absences) back(p *peer, parted bool) {
-	delete(a.parted, p.node)
+// back queues the report for the broker of p, which has just introduced itself.
+func (a *absences) back(p *peer) {
 	if since, wasAway := a.since[p.pid]; wasAway {
+		p.before = history{older: a.unsent[p.pid]} // it has received the other messages, or is told here
 		p.lostAll = p.lostAll || a.all >= since
 		for k, last := range a.missed {
 			if last >= since {
-				p.markLost(k)
-			}
-		}
-	} else if parted {
-		p.lostAll = p.lostAll || p.earlier == maxMissedTopics
-		for k, number := range a.order {
-			if number < p.earlier {
 				p.markLost(k)
 			}
 		}
@@ -108,17 +92,14 @@ func (a *absences) back(p *peer, parted bool) {
 	a.forget(func(pid banyan.PID) bool { return pid.Node == p.node })
 }
 
-// disconnected records that the connection to a node has closed.
-func (a *absences) disconnected(node banyan.Atom) {
-	if a.parted == nil || len(a.parted) == maxAbsent { // each run of the banyan command has a new name
-		a.parted = map[banyan.Atom]bool{}
-	}
-	a.parted[node] = true
-}
-
 // forget ends the absence of brokers that have returned or exited.
 func (a *absences) forget(match func(banyan.PID) bool) {
-	maps.DeleteFunc(a.since, func(pid banyan.PID, _ uint64) bool { return match(pid) })
+	for pid := range a.since {
+		if match(pid) {
+			delete(a.since, pid)
+			delete(a.unsent, pid)
+		}
+	}
 	if len(a.since) == 0 {
 		clear(a.missed)
 	}
@@ -142,14 +123,15 @@ func (b *broker) brokerDown(self *banyan.Self, m banyan.Down) {
 	b.removePublishers(exited, !graceful)
 }
 
-// removePublishers forgets brokers that will report nothing more. If lost is set, the topics that they have published
-// to get a gap. With mu held.
+// removePublishers forgets brokers that will report nothing more. If lost is set and there is one, all topics get a
+// gap. With mu held.
 func (b *broker) removePublishers(match func(banyan.PID) bool, lost bool) {
+	before := len(b.publishers)
+	maps.DeleteFunc(b.publishers, func(pid banyan.PID, _ bool) bool { return match(pid) })
+	if !lost || len(b.publishers) == before {
+		return
+	}
 	for _, t := range b.topics {
-		before := len(t.publishers)
-		t.publishers = slices.DeleteFunc(t.publishers, match)
-		if lost && len(t.publishers) < before {
-			t.append(payload{})
-		}
+		t.append(payload{})
 	}
 }

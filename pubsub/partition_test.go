@@ -27,6 +27,14 @@ func (w world) rejoin() {
 	settle()
 }
 
+// connectAll connects a node that was started later to the first five.
+func (w world) connectAll(node int) {
+	for i := range 5 {
+		check(w.t, w.Node(name(node)).Connect(w.t.Context(), banyan.Atom(name(i))))
+	}
+	settle()
+}
+
 func expectLag(t *testing.T, in *inbox[int], want ...int) {
 	t.Helper()
 	if got, _, err := in.take(); !slices.Equal(got, want) || !errors.Is(err, pubsub.ErrLagged) {
@@ -130,7 +138,7 @@ func TestPublisherThatDoesNotReturn(t *testing.T) {
 	for _, fate := range []string{"away", "replaced", "killed", "stopped"} {
 		t.Run(fate, func(t *testing.T) {
 			fiveNodes(t, func(t *testing.T, w world) {
-				in, unrelated := subscribe(t, w.On(1), numbers, "a"), subscribe(t, w.On(1), numbers, "b")
+				in, untouched := subscribe(t, w.On(1), numbers, "a"), subscribe(t, w.On(1), numbers, "b")
 				check(t, numbers.Publish(w.On(0), "a", 1))
 				check(t, numbers.Publish(w.On(2), "b", 1))
 				settle()
@@ -149,13 +157,93 @@ func TestPublisherThatDoesNotReturn(t *testing.T) {
 					check(t, w.Node(name(0)).Stop(t.Context()))
 				}
 				pass(time.Minute)
-				expect(t, unrelated, 1)
 				if fate == "stopped" {
 					expect(t, in, 1)
+					expect(t, untouched, 1)
 				} else {
 					expectLag(t, in, 1)
+					expectLag(t, untouched, 1) // its first message there may have been in transit
 				}
 			})
 		})
 	}
+}
+
+func TestFirstMessageOfANodeThatCrashes(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		in := subscribe(t, w.On(1), numbers, "a")
+		subscribe(t, w.On(0), numbers, "other")
+		w.Partition(name(0), name(1))
+		check(t, numbers.Publish(w.On(0), "a", 1))
+		settle()
+		w.PowerOff(name(0))
+		pass(5 * time.Minute)
+		expectLag(t, in)
+	})
+}
+
+func TestMessagesBeforeTheFirstConnection(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		missing, idle := subscribe(t, w.On(1), numbers, "a"), subscribe(t, w.On(1), numbers, "idle")
+		w.Start(name(5))
+		check(t, numbers.Publish(w.On(0), "old", 1))
+		check(t, numbers.Publish(w.On(5), "a", 1))
+		settle()
+		later := subscribe(t, w.On(1), numbers, "a")
+		old, current := subscribe(t, w.On(5), numbers, "old"), subscribe(t, w.On(5), numbers, "current")
+		check(t, numbers.Publish(w.On(0), "current", 1))
+		settle()
+		w.connectAll(5)
+		for _, topic := range []string{"a", "idle", "old"} {
+			check(t, numbers.Publish(w.On(0), topic, 2))
+		}
+		pass(time.Minute)
+		expectLag(t, missing)
+		expectLag(t, current)
+		for _, in := range []*inbox[int]{later, idle, old} { // they have missed nothing
+			expect(t, in, 2)
+		}
+	})
+}
+
+func TestJoinOfABusyTopicIsNoLoss(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		stop := make(chan struct{})
+		defer close(stop)
+		go func() {
+			for {
+				select {
+				case <-stop:
+					return
+				case <-time.After(100 * time.Microsecond):
+					_ = numbers.Publish(w.On(0), "a", 1)
+				}
+			}
+		}()
+		w.Start(name(5))
+		w.connectAll(5)
+		inboxes := []*inbox[int]{subscribe(t, w.On(5), numbers, "a"), subscribe(t, w.On(1), numbers, "a")}
+		settle()
+		for _, in := range inboxes {
+			if got, done, err := in.take(); len(got) == 0 || done {
+				t.Errorf("got %d messages: %v", len(got), err)
+			}
+		}
+	})
+}
+
+func TestSubscriptionThatANodeLearnsOfLate(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		subscribe(t, w.On(1), numbers, "other")
+		check(t, numbers.Publish(w.On(0), "idle", 1))
+		settle()
+		w.Partition(name(0), name(1)) // the connection stalls, and stays open
+		missing, idle := subscribe(t, w.On(1), numbers, "a"), subscribe(t, w.On(1), numbers, "idle")
+		check(t, numbers.Publish(w.On(0), "a", 1))
+		settle()
+		w.HealAll()
+		pass(time.Minute)
+		expectLag(t, missing)
+		expect(t, idle)
+	})
 }

@@ -58,14 +58,13 @@ type batch struct {
 	Stream  uint64
 	First   bool `etf:",omitempty"` // begins the stream
 	Resend  bool `etf:",omitempty"` // asks the receiver to begin a new stream too
-	Parted  bool `etf:",omitempty"` // with First: the sender has lost an earlier connection to this node
-	Early   bool `etf:",omitempty"` // with First: it had subscribers before this connection
 	More    bool `etf:",omitempty"` // further entries did not fit
 	LostAll bool `etf:",omitempty"` // Lost would be too long
 
 	Removes  []uint64  `etf:",omitempty"`
 	Adds     []*entry  `etf:",omitempty"`
 	Lost     []key     `etf:",omitempty"` // topics that have lost messages before those of this batch
+	Unsent   []unsent  `etf:",omitempty"` // see history.go
 	Messages []message `etf:",omitempty"`
 }
 
@@ -74,9 +73,8 @@ type peer struct {
 	node    banyan.Atom
 	created time.Time
 	cancel  context.CancelFunc // stops the sender
-	parted  bool               // see batch.Parted
-	early   bool               // see batch.Early
-	earlier int                // how many of absences.order were published to before it was created
+	serial  uint64             // broker.serial at its creation
+	before  history            // of this broker at its creation; empty once synced
 
 	// Outgoing.
 	ready      signal
@@ -89,9 +87,11 @@ type peer struct {
 	queueBytes int
 	lost       map[key]bool
 	lostAll    bool
-	inFlight   map[uint64]bool // the IDs of the entries in the batch in flight; nil if there is no such batch
-	sending    *batch          // the batch in flight, or nil
-	sentAt     time.Time       // of the oldest attempt since the last acknowledgement; zero if there is none
+	unsent     map[key]time.Time // reports that are not sent yet; only for topics that it subscribes to
+	reporting  map[key]time.Time // those of the batch in flight
+	inFlight   map[uint64]bool   // the IDs of the entries in the batch in flight; nil if there is no such batch
+	sending    *batch            // the batch in flight, or nil
+	sentAt     time.Time         // of the oldest attempt since the last acknowledgement; zero if there is none
 
 	// Incoming.
 	pid      banyan.PID // zero before the first batch
@@ -119,8 +119,9 @@ func (b *broker) peerOf(self *banyan.Self, node banyan.Atom) *peer {
 		return p
 	}
 	ctx, cancel := context.WithCancel(self.Context())
-	p := &peer{node: node, created: time.Now(), cancel: cancel, parted: b.absences.parted[node], earlier: len(b.absences.order),
-		early: len(b.topics) > 0, lost: map[key]bool{}, entries: map[uint64]*entry{}, topics: map[key]int{}}
+	b.serial++
+	p := &peer{node: node, created: time.Now(), cancel: cancel, serial: b.serial, before: b.history.snapshot(),
+		lost: map[key]bool{}, unsent: map[key]time.Time{}, entries: map[uint64]*entry{}, topics: map[key]int{}}
 	b.peers[node] = p
 	b.restartStream(p)
 	from := self.PID()
@@ -232,7 +233,7 @@ func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 			p.markBatchLost(m)
 			b.restartStream(p)
 		}
-		p.sending = nil
+		p.sending, p.reporting = nil, nil
 		b.mu.Unlock()
 		if accepted {
 			backoff = minBackoff
@@ -251,6 +252,7 @@ func (p *peer) markBatchLost(m batch) {
 	for _, k := range m.Lost {
 		p.markLost(k)
 	}
+	p.requeueUnsent()
 	for _, msg := range m.Messages {
 		p.markLost(msg.Key)
 	}
@@ -258,12 +260,11 @@ func (p *peer) markBatchLost(m batch) {
 
 // nextBatch takes what is waiting, up to the size of a batch, and reports whether there was anything.
 func (p *peer) nextBatch(from banyan.PID) (batch, bool) {
-	hasMessages := p.synced && (len(p.queue) > 0 || len(p.lost) > 0 || p.lostAll)
+	hasMessages := p.synced && (len(p.queue) > 0 || len(p.lost) > 0 || p.lostAll || len(p.unsent) > 0)
 	if !p.first && len(p.adds) == 0 && len(p.removes) == 0 && !hasMessages && p.complete {
 		return batch{}, false
 	}
 	m := batch{From: from, Stream: p.stream, First: p.first, Resend: p.first && p.pid.IsZero(), Removes: p.removes}
-	m.Parted, m.Early = p.first && p.parted, p.first && p.early
 	p.first, p.removes, p.inFlight = false, nil, map[uint64]bool{}
 	if p.sentAt.IsZero() {
 		p.sentAt = time.Now()
@@ -288,6 +289,10 @@ func (p *peer) nextBatch(from banyan.PID) (batch, bool) {
 	}
 	m.Lost, m.LostAll, p.lostAll = slices.Collect(maps.Keys(p.lost)), p.lostAll, false
 	clear(p.lost)
+	m.Unsent = p.takeUnsent()
+	if len(p.unsent) > 0 { // no message may pass the report of an earlier one
+		return m, true
+	}
 	n := 0
 	for size = 0; n < min(len(p.queue), maxBatchMessages) && size < maxBatchBytes; n++ {
 		size += p.queue[n].size()
@@ -319,8 +324,9 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 		isNew := p.pid.IsZero()
 		p.pid, p.inStream, p.stale = m.From, m.Stream, map[uint64]bool{}
 		if isNew {
-			b.absences.back(p, m.Parted || m.Early && p.parted)
+			b.absences.back(p)
 			b.removePublishers(func(pid banyan.PID) bool { return pid.Node == p.node && pid != p.pid }, true)
+			b.publishers[p.pid] = true
 		}
 		for id := range p.entries {
 			p.stale[id] = true
@@ -340,12 +346,14 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 			t.append(payload{})
 		}
 	}
+	for _, u := range m.Unsent {
+		if t := b.topics[u.Key]; t != nil {
+			t.applyUnsent(p, u.Age)
+		}
+	}
 	for _, msg := range m.Messages {
 		if t := b.topics[msg.Key]; t != nil {
 			t.append(msg.payload())
-			if !slices.Contains(t.publishers, m.From) {
-				t.publishers = append(t.publishers, m.From)
-			}
 		}
 	}
 	return true, nil
@@ -364,8 +372,11 @@ func (b *broker) applyEntries(p *peer, m batch) {
 		p.entries[e.ID] = e
 		if e.isMember() {
 			b.addMember(p.node, e)
-		} else {
-			p.topics[e.Key]++
+			continue
+		}
+		p.topics[e.Key]++
+		if p.topics[e.Key] == 1 {
+			b.subscribed(p, e.Key)
 		}
 	}
 	if m.More {
@@ -376,7 +387,7 @@ func (b *broker) applyEntries(p *peer, m batch) {
 	}
 	p.stale = nil
 	if !p.synced {
-		p.synced = true
+		p.synced, p.before = true, history{}
 		held := p.queue
 		p.queue, p.queueBytes = nil, 0
 		for _, msg := range held {
@@ -401,5 +412,6 @@ func (b *broker) removeEntry(p *peer, id uint64) {
 		p.topics[e.Key]--
 	default:
 		delete(p.topics, e.Key)
+		delete(p.unsent, e.Key)
 	}
 }

@@ -54,7 +54,10 @@ type bridge struct {
 	sender  banyan.Ref[*bridgeSender] // valid once started
 	err     error                     // valid once started
 
-	joined map[banyan.Atom]bool // used only by the process
+	// Used only by the process.
+	joined  map[banyan.Atom]bool
+	watched map[banyan.PID]bool // see phoenix_partition.go
+	away    map[banyan.Atom]bool
 }
 
 // bridgeSender publishes for a bridge. It is a process of its own, so that the bridge keeps receiving while a send
@@ -68,7 +71,9 @@ type bridgeSender struct {
 func (b *broker) bridgeFor(ctx context.Context, family string) (*bridge, error) {
 	v, ok := b.bridges.Load(family)
 	if !ok {
-		v, ok = b.bridges.LoadOrStore(family, &bridge{broker: b, family: family})
+		v, ok = b.bridges.LoadOrStore(family, &bridge{
+			broker: b, family: family, watched: map[banyan.PID]bool{}, away: map[banyan.Atom]bool{},
+		})
 	}
 	br := v.(*bridge)
 	if !ok {
@@ -116,6 +121,7 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 	for _, group := range groups {
 		err = errors.Join(err, br.join(self, group))
 	}
+	br.watchElixir(self)
 	return br, err
 }
 
@@ -127,11 +133,7 @@ func (br *bridge) exited() {
 	select {
 	case <-b.done:
 	default:
-		for k, t := range b.topics {
-			if k.Family == br.family && !b.stopping.Load() {
-				t.append(payload{})
-			}
-		}
+		br.markGap()
 	}
 	b.bridges.CompareAndDelete(br.family, br)
 }
@@ -193,8 +195,17 @@ func (br *bridge) Info(self *banyan.Self, m any) (err error) {
 		}
 	case pg.Event:
 		err = br.join(self, m.Group)
+		br.watchElixir(self)
 	case banyan.Down:
-		err = br.attach(self)
+		if br.watched[m.PID] {
+			br.elixirDown(self, m)
+		} else {
+			br.scopeDown(self)
+			err = br.attach(self)
+		}
+		br.watchElixir(self)
+	case elixirGap:
+		br.reportGap(m)
 	}
 	if err != nil && !errors.Is(err, banyan.ErrNodeStopped) {
 		logqueue.Of(self.Node()).Warn("cannot join a Phoenix.PubSub group", "error", err)

@@ -55,15 +55,19 @@ func TestErlangPhoenixPubSub(t *testing.T) {
 		nodes, contexts = append(nodes, n), append(contexts, n.Context(t.Context()))
 	}
 	var readers []func() (phoenixTick, error, bool)
-	for _, ctx := range contexts {
-		sub, err := ticks.Subscribe(ctx, "room")
-		if err != nil {
-			t.Fatal(err)
+	subscribeAll := func() {
+		readers = nil
+		for _, ctx := range contexts {
+			sub, err := ticks.Subscribe(ctx, "room")
+			if err != nil {
+				t.Fatal(err)
+			}
+			next, stop := iter.Pull2(sub.All())
+			t.Cleanup(stop)
+			readers = append(readers, next)
 		}
-		next, stop := iter.Pull2(sub.All())
-		defer stop()
-		readers = append(readers, next)
 	}
+	subscribeAll()
 	receive := func(from int) { // each once, and in order
 		t.Helper()
 		for node, next := range readers {
@@ -99,6 +103,12 @@ func TestErlangPhoenixPubSub(t *testing.T) {
 
 	e.Eval(t, `Ms = [monitor(process, P) || P <- pg:get_members('Elixir.Phoenix.PubSub', hd(get(groups))), node(P) =/= node()],
 		[disconnect_node(N) || N <- nodes(hidden)], [receive {'DOWN', M, _, _, _} -> ok end || M <- Ms], sys:get_state('Elixir.Phoenix.PubSub'), ok`)
+	for node, next := range readers {
+		if _, err, _ := next(); !errors.Is(err, pubsub.ErrLagged) {
+			t.Fatalf("after the connection was closed, node %d got %v", node, err)
+		}
+	}
+	subscribeAll()
 	exchange(window)
 
 	e.Eval(t, `[[{'Elixir.App.PubSub.Adapter_3', N} ! {forward_to_local, <<"room">>, #{seq => I}, x} || I <- lists:seq(0, 999)] || N <- nodes(hidden)], ok`)

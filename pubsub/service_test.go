@@ -50,6 +50,10 @@ func TestNodeFailures(t *testing.T) {
 		verify("a b c d", 0, 1, 2, 3)
 		check(t, c.Restart(4))
 		use(4)
+		for i := range 4 { // the node may have published just before it was killed
+			expectLag(t, inboxes[i])
+			inboxes[i] = subscribe(t, c.On(i), numbers, "a")
+		}
 		verify("a b c d e", 4, 0, 1, 2, 3)
 
 		t.Log("partition and heal")

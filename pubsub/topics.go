@@ -6,6 +6,7 @@ import (
 	"context"
 	"iter"
 	"reflect"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/clone"
@@ -61,8 +62,9 @@ func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
 
 // Subscribe subscribes to a topic until ctx is done or the subscription is closed. It returns when all connected nodes
 // know of the subscription, so it covers every message that is published afterwards. It waits at most one second for a
-// node that does not respond, and misses what that node publishes until the node has caught up. Messages that
-// were in transit at the time of the call may be delivered too.
+// node that does not respond. If that node, or one that is not connected yet, publishes to the topic before it learns
+// of the subscription, that fails with [ErrLagged]. Messages that were in transit at the time of the call may be
+// delivered too.
 //
 // It returns [ErrLimit], [banyan.ErrNoNode], [banyan.ErrNodeStopped] or the error of ctx.
 func (f *Topics[T]) Subscribe(ctx context.Context, topic string) (*Subscription[T], error) {
@@ -79,10 +81,12 @@ func (f *Topics[T]) Subscribe(ctx context.Context, topic string) (*Subscription[
 		return nil, k.wrap("subscribe to", err)
 	}
 	id := c.topic.entry.ID
-	if err := b.await(ctx, func(p *peer) bool { return p.adds[id] != nil || p.inFlight[id] }); err != nil {
+	pending := func(p *peer) bool { return p.adds[id] != nil || p.inFlight[id] }
+	if err := b.await(ctx, pending); err != nil {
 		c.close()
 		return nil, k.wrap("subscribe to", err)
 	}
+	c.begin(pending)
 	return &Subscription[T]{ctx, c, context.AfterFunc(ctx, c.close)}, nil
 }
 
@@ -162,6 +166,7 @@ func (m message) Cast(b *broker, _ *banyan.Self) error {
 	if t := b.topics[m.Key]; t != nil {
 		t.append(m.payload())
 	}
+	b.history.add(m.Key, time.Now())
 	b.absences.published(m.Key)
 	for _, p := range b.peers {
 		if !p.synced || p.topics[m.Key] > 0 {
