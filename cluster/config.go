@@ -8,12 +8,14 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/netip"
 	"strconv"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/listen"
 )
 
 // Network makes connections and sockets for packets. Its methods may be called from any goroutine.
@@ -89,6 +91,8 @@ type Config struct {
 
 	random func() uint64    // of tests; default crypto/rand
 	now    func() time.Time // the machine's clock, of tests; default time.Now
+	// isElsewhere reports whether an address is on another machine. It is nil for a Network of the user.
+	isElsewhere func(netip.Addr) bool
 }
 
 // Profile is a set of intervals.
@@ -154,6 +158,10 @@ func (c Config) Validate() error {
 	if c.Profile > WAN {
 		bad("Profile: invalid value %d", c.Profile)
 	}
+	if c.exposesSecret() {
+		bad("Secret has only %d characters, and gossip has a public address, where anyone can test guesses: change it to "+
+			"20 random letters (with OtherSecret in a running cluster), or use a private address", len(c.Secret))
+	}
 	if err := c.record().fits(); err != nil {
 		bad("%w", err)
 	}
@@ -183,10 +191,23 @@ func (c Config) withSecret(n *banyan.Node) (Config, error) {
 	return c, nil
 }
 
+// minSecret is the length below which a secret can be guessed from a handshake.
+const minSecret = 16
+
+// exposesSecret reports whether a short secret is offered to the Internet. A long OtherSecret is the first round of a
+// rotation, which must be able to start.
+func (c Config) exposesSecret() bool {
+	advertised := c.Advertise
+	if host, _, err := net.SplitHostPort(advertised); err == nil {
+		advertised = host
+	}
+	return c.Secret != "" && max(len(c.Secret), len(c.OtherSecret)) < minSecret && listen.Public(c.Listen, advertised)
+}
+
 // weakSecret reports whether who reaches the gossip could guess a secret that was given. The lengths are those that package
 // dist asks of a cookie. Who reaches a user's Network is not known.
 func (c Config) weakSecret() bool {
-	least := 16
+	least := minSecret
 	if isLoopback(c.Listen) {
 		least = 6
 	}
@@ -203,6 +224,9 @@ func (c Config) withDefaults() Config {
 	set(&c.Keep, 24*time.Hour)
 	if c.Network == nil {
 		c.Network = IP{}
+	}
+	if _, real := c.Network.(IP); real {
+		c.isElsewhere = isElsewhere
 	}
 	c.Network = guarded(c.Network)
 	if c.random == nil {

@@ -54,3 +54,21 @@ func TestShortSecretIsWarnedOf(t *testing.T) {
 		}
 	}
 }
+
+func TestShortSecretIsRefusedOnPublicAddress(t *testing.T) {
+	const long = "TWENTYLETTERSORLONGER"
+	for _, c := range []struct {
+		config  cluster.Config
+		refused bool
+	}{
+		{cluster.Config{Secret: "abc", Listen: "11.0.0.1:7946"}, true},
+		{cluster.Config{Secret: "abc", Listen: ":7946", Advertise: "11.0.0.1:7946"}, true},
+		{cluster.Config{Secret: "abc", Listen: "11.0.0.1:7946", OtherSecret: long}, false},
+		{cluster.Config{Secret: long, Listen: "11.0.0.1:7946"}, false},
+		{cluster.Config{Secret: "abc", Listen: "10.0.0.7:7946"}, false},
+	} {
+		if err := c.config.Validate(); (err != nil) != c.refused {
+			t.Errorf("%q at %s: %v", c.config.Secret, c.config.Listen, err)
+		}
+	}
+}

@@ -123,6 +123,9 @@ func (t *Transport) start(ctx context.Context, port port) error {
 	if err != nil {
 		return err
 	}
+	if err := t.cfg.checkExposure(port.Name(), cookie, other); err != nil {
+		return err
+	}
 	var keys *keyring
 	if t.cfg.TLS != nil {
 		_, host, _ := strings.Cut(string(port.Name()), "@")

@@ -36,9 +36,12 @@ func Check(c string) error {
 	return nil
 }
 
+// MinLength is the length below which a cookie can be guessed from a recorded handshake.
+const MinLength = 16
+
 // Weak is a warning, if who reaches this node could guess its cookie; else it is empty. On loopback only other users of this machine do.
 func Weak(cookie string, listens net.Addr) string {
-	least := 16
+	least := MinLength
 	if ip, err := netip.ParseAddrPort(listens.String()); err != nil || ip.Addr().Unmap().IsLoopback() {
 		least = 6
 	}
