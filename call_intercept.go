@@ -23,7 +23,8 @@ import (
 // the handler finds in self.
 //
 // To reject a message, an interceptor returns an error without calling next. A sender or caller then gets the
-// error, a received cast is dropped and logged, and a post, reminder or job is retried.
+// error, a received cast is dropped and logged, and a post, reminder or job is retried. Returning nil without calling
+// next is a mistake: the operation fails, and the receiver of a cast exits as if its handler had failed.
 //
 // An interceptor cannot suppress an error from next. If it returns an error after next has succeeded, a call,
 // post, reminder or job fails with that error. It cannot suppress a panic in next either: the process crashes even
@@ -172,7 +173,7 @@ func observeCall(p *Self, rec *record, q parcel, a annotation) (r parcel, err er
 	return r, err
 }
 
-// observeCast returns only the handler's error, because that ends the process.
+// observeCast does not return an interceptor's rejection, because an error stops the process.
 func observeCast(p *Self, rec *record, message parcel, a annotation) (result error) {
 	m := rec.msg.value(message)
 	ran := false
@@ -181,6 +182,9 @@ func observeCast(p *Self, rec *record, message parcel, a annotation) (result err
 		_, result = rec.invoke(p, rec, message)
 		return result
 	})
+	if err == errNextSkipped { // a mistake, which would drop casts unnoticed by their senders
+		return err
+	}
 	if !ran {
 		p.node.deadLetters.Add(1)
 		logqueue.Of(p.node).Warn("interceptor refused a cast", "process", p.title(), "message", reflect.TypeOf(m).String(), "error", err)

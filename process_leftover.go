@@ -111,7 +111,7 @@ func (p *Self) inheritTimer(l Leftover, e envelope, awaited map[*record]bool) {
 		awaited[l.rec] = p.awaits(l.rec)
 	}
 	if !awaited[l.rec] {
-		(&Timer{p: p, rec: l.rec, inherited: true, typed: func(*Self) (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
+		(&Timer{p: p, rec: l.rec, inherited: true, typed: func() (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
 	}
 }
 
@@ -175,7 +175,7 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 		if !timers || t.typed == nil || t.every != 0 || t.isHeld() || !t.stop() {
 			continue
 		}
-		if e, err := t.typed(p); err == nil {
+		if e, err := t.typed(); err == nil {
 			l := e.leftover()
 			l.Due = p.node.sched.Time(t.due)
 			list = append(list, l)

@@ -3,12 +3,11 @@
 package banyan
 
 import (
+	"fmt"
 	"sync"
 	"time"
 	"unsafe"
 
-	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -20,7 +19,7 @@ type Timer struct {
 	p     *Self
 	every time.Duration // 0: once
 	m     any
-	typed func(p *Self) (envelope, error) // in place of m, with rec
+	typed func() (envelope, error) // in place of m, with rec
 	rec   *record
 	// inherited: it was a timer of another process.
 	inherited bool
@@ -43,14 +42,20 @@ func (p *Self) Every(d time.Duration, m any) *Timer {
 	return (&Timer{p: p, m: m, every: max(d, 1)}).begin(d)
 }
 
-// CastAfter casts m to the process itself after d: self-addressed work, checked by the compiler.
+// CastAfter casts m to the process itself after d: self-addressed work, checked by the compiler. It copies m
+// before it returns, and panics if it cannot, or if self is not a server with the state S.
 func CastAfter[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 	rec := castRecord[S, M]()
-	return (&Timer{p: self, rec: rec, typed: castToSelf(rec, pack(&rec.msg, m))}).begin(d)
+	return castAfter(self, d, rec, pack(&rec.msg, m))
+}
+
+func castAfter(self *Self, d time.Duration, rec *record, m parcel) *Timer {
+	e := self.timerEnvelope("CastAfter", rec, m)
+	return (&Timer{p: self, rec: rec, typed: func() (envelope, error) { return e, nil }}).begin(d)
 }
 
 // CastEvery casts m to the process itself after each d, which must be positive. As with Every, ticks are not piled up: the
-// next one is sent once the last one has been taken.
+// next one is sent once the last one has been taken. It copies m and panics as [CastAfter] does.
 func CastEvery[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 	rec := castRecord[S, M]()
 	return castEvery(self, d, rec, pack(&rec.msg, m))
@@ -65,35 +70,38 @@ func castEvery(self *Self, d time.Duration, rec *record, m parcel) *Timer {
 		t.taken()
 		rec.run(p, e)
 	}
-	t.typed = castToSelf(t.rec, m)
+	m.box = self.timerEnvelope("CastEvery", rec, m).ptr // nil if m is inline
+	t.typed = func() (envelope, error) {
+		e := envelope{rec: t.rec}
+		err := e.put(&rec.msg, m, borrowed)
+		return e, err
+	}
 	return t.begin(d)
 }
 
-// castToSelf gives the function that makes a copy of m for the mailbox of its own process, with rec to handle it.
-//
-//go:noinline
-func castToSelf(rec *record, m parcel) func(*Self) (envelope, error) {
-	return func(p *Self) (envelope, error) {
-		e := envelope{rec: rec}
-		err := p.understands(rec.server)
-		if err == nil {
-			err = rec.err
-		}
-		if err == nil {
-			err = e.put(&rec.msg, m, borrowed)
-		}
-		return e, err
+// timerEnvelope copies the message of a timer. A mistake panics here, where the stack shows it, and not when the timer
+// fires.
+func (p *Self) timerEnvelope(op string, rec *record, m parcel) envelope {
+	if p.understands(rec.server) != nil {
+		panic(fmt.Errorf("banyan: %s(%s) in %s: %w: the message is for %v: use Cast or SendAfter",
+			op, rec.name, p.kind.name, ErrNotUnderstood, rec.server))
 	}
+	e, err := envelope{rec: rec}, rec.err
+	if err == nil {
+		err = e.put(&rec.msg, m, borrowed)
+	}
+	if err != nil {
+		panic(fmt.Errorf("banyan: %s(%s): %w", op, rec.name, err))
+	}
+	return e
 }
 
 // cast sends the note of CastAfter, or of CastEvery.
 func (t *Timer) cast() {
 	p := t.p
-	e, err := t.typed(p)
-	if err != nil {
-		p.node.deadLetters.Add(1)
-		logqueue.Of(p.node).Error("timer cast cannot be sent", "pid", p.pid.String(), "kind", p.kind.name, "note", t.rec.name,
-			"error", guard.ErrorText(err))
+	e, err := t.typed()
+	if err != nil { // a Clone method has failed. The process would wait for its next tick forever
+		p.receiveExit(p.pid, fmt.Errorf("CastEvery(%s): %w", t.rec.name, err), exitStop)
 		return
 	}
 	e.gen = timerCast

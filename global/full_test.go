@@ -132,8 +132,7 @@ var (
 	})
 )
 
-// A method that ends its goroutine, or does not return, has chosen nobody. The name server lives on, and names can be
-// given again.
+// A method that ends its goroutine, or does not return, is replaced by the default. The name server lives on.
 func TestMethodsThatDoNotAnswer(t *testing.T) {
 	for name, method := range map[string]global.Method{"leaves": leaves, "hangs": hangs} {
 		t.Run(name, func(t *testing.T) {
@@ -152,8 +151,8 @@ func TestMethodsThatDoNotAnswer(t *testing.T) {
 				pass(3 * time.Minute)
 				s.agree()
 				for i, n := range s.names {
-					if len(s.view(n)) != 0 {
-						t.Error(s.view(n))
+					if pid, err := global.Whereis(s.ctx[n], "till"); err != nil || pid.Node != "a@sim" {
+						t.Error(s.view(n), err)
 					}
 					if now, _ := s.Node(n).Whereis("global_name_server"); now != servers[i] {
 						t.Error("the server of", n, "has ended")

@@ -162,7 +162,11 @@ func TestClash(t *testing.T) {
 			banyantest.Expect(d, 0, func(m etf.Tuple) bool { return m[2] == any(a.PID()) })
 		}},
 		{"own", []global.Method{pick}, "d@sim", func(*testing.T, *banyantest.Probe, *banyantest.Probe) {}},
-		{"panics", []global.Method{bad}, "", func(*testing.T, *banyantest.Probe, *banyantest.Probe) {}},
+		{"panics", []global.Method{bad}, "a@sim", func(t *testing.T, _, d *banyantest.Probe) {
+			if _, ok := d.Node().Info(d.PID()); ok {
+				t.Error("the loser lives")
+			}
+		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -34,7 +34,7 @@ var methods sync.Map // etf.Export to func
 // NewMethod makes a method of a function: it gets the name as a term and the two processes, and returns the one that keeps
 // the name, or the zero PID if none does. All nodes must register it under the same name, at start-up; Erlang nodes know it as
 // the fun banyan:Name/3, and call it only if they have a module of that name, for processes of their own. It panics if the name is taken.
-// If f takes more than a minute, neither process keeps the name.
+// If f panics or takes more than a minute, RandomExit decides.
 func NewMethod(name string, f func(ctx context.Context, name any, a, b banyan.PID) banyan.PID) Method { //lint:any the name is any term, as in Erlang
 	m := Method{etf.Export{Module: "banyan", Function: atom(name), Arity: 3}}
 	if _, had := methods.LoadOrStore(m.fun, f); had {
@@ -70,7 +70,13 @@ func ResolveIt(ctx context.Context, method, name any, a, b banyan.PID) (any, err
 			banyan.Send(ctx, b, etf.Tuple{atom("global_name_conflict"), name, a}))
 	}
 	if f, ok := methods.Load(fun); ok {
-		return callMethod(ctx, f.(func(context.Context, any, banyan.PID, banyan.PID) banyan.PID), name, a, b), nil
+		keeps, err := callMethod(ctx, f.(func(context.Context, any, banyan.PID, banyan.PID) banyan.PID), name, a, b)
+		if err == nil {
+			return keeps, nil
+		}
+		// In OTP both would lose the name without being notified, and keep acting as its owner.
+		logqueue.Of(banyan.NodeOf(ctx)).Error("global: conflict method failed, using RandomExit", "name", etf.Format(name), "error", err)
+		return ResolveIt(ctx, RandomExit.fun, name, a, b)
 	}
 	return nil, errUnknownMethod
 }
@@ -78,23 +84,21 @@ func ResolveIt(ctx context.Context, method, name any, a, b banyan.PID) (any, err
 // methodWithin is how long a method may take: the cluster's names stand still meanwhile.
 const methodWithin = time.Minute
 
-// callMethod calls a method of this program's, in a process of its own: whatever it does ends at most that. One that
-// panics, or takes too long, has chosen nobody, as in OTP.
-func callMethod(ctx context.Context, f func(context.Context, any, banyan.PID, banyan.PID) banyan.PID, name any, a, b banyan.PID) (keeps any) {
+// callMethod calls a method of this program's, in a process of its own: whatever it does ends at most that. It fails if
+// the method panics, or takes too long.
+func callMethod(ctx context.Context, f func(context.Context, any, banyan.PID, banyan.PID) banyan.PID, name any, a, b banyan.PID) (keeps any, _ error) {
 	n := banyan.NodeOf(ctx)
 	ref, err := banyan.SpawnState(n, &judge{})
-	if err == nil {
-		// It serves nobody else. The caller's ctx would not do: who was killed meanwhile sends nothing.
-		defer func() { _ = banyan.SendExit(n.Context(context.Background()), ref.PID(), banyan.ErrKill) }()
-		var pid banyan.PID
-		if pid, err = banyan.Call(ctx, ref, verdict{f, name, a, b}, banyan.Timeout(methodWithin)); err == nil && !pid.IsZero() {
-			return pid
-		}
-	}
 	if err != nil {
-		logqueue.Of(n).Error("global: a method fails, nobody keeps the name", "name", etf.Format(name), "error", err)
+		return nil, err
 	}
-	return atom("none")
+	// It serves nobody else. The caller's ctx would not do: who was killed meanwhile sends nothing.
+	defer func() { _ = banyan.SendExit(n.Context(context.Background()), ref.PID(), banyan.ErrKill) }()
+	pid, err := banyan.Call(ctx, ref, verdict{f, name, a, b}, banyan.Timeout(methodWithin))
+	if err != nil || pid.IsZero() {
+		return atom("none"), err
+	}
+	return pid, nil
 }
 
 // judge is the process that runs one method.
@@ -111,7 +115,8 @@ func (verdict) Immutable() {}
 
 // Call runs the method.
 func (m verdict) Call(_ *judge, self *banyan.Self) (banyan.PID, error) {
-	return m.method(self, m.name, m.a, m.b), nil
+	keeps := m.method(self, m.name, m.a, m.b)
+	return keeps, self.Err() // one that returns because its time is up has not chosen
 }
 
 // clash is a name that both sides of a session have given to different processes.

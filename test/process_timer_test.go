@@ -3,6 +3,9 @@
 package banyan_test
 
 import (
+	"context"
+	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,7 +139,6 @@ func TestCastAfter(t *testing.T) {
 		in(t, n, a, func(self *banyan.Self) {
 			banyan.CastAfter(self, time.Second, bump{1})
 			banyan.CastAfter(self, 2*time.Second, bump{2}).Stop()
-			banyan.CastAfter(self, time.Second, refill{"wrong server", 1}) // lost, and nothing worse
 		})
 		if got := nextOf[int](t, l.infos); got != 1 || time.Since(start) != time.Second {
 			t.Fatalf("got %d after %v", got, time.Since(start))
@@ -144,6 +146,44 @@ func TestCastAfter(t *testing.T) {
 		<-time.After(time.Minute)
 		none(t, l.infos)
 		alive(t, n, a.PID())
+	})
+}
+
+func TestTimerForAnotherServerPanics(t *testing.T) {
+	for name, start := range map[string]func(*banyan.Self){
+		"CastAfter": func(self *banyan.Self) { banyan.CastAfter(self, time.Second, refill{"wrong server", 1}) },
+		"CastEvery": func(self *banyan.Self) { banyan.CastEvery(self, time.Second, refill{"wrong server", 1}) },
+	} {
+		bubble(t, func(t *testing.T, n *banyan.Node) {
+			_, err := banyan.Spawn(n, func(_ context.Context, self *banyan.Self) (*lab, error) {
+				start(self)
+				return &lab{}, nil
+			})
+			if !errors.Is(err, banyan.ErrNotUnderstood) || !strings.Contains(err.Error(), name) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+type bumpFirst struct{ By []int }
+
+func (m bumpFirst) Cast(l *lab, _ *banyan.Self) error { l.infos <- m.By[0]; return nil }
+
+func TestTimerCopiesItsCastAtOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, n *banyan.Node) {
+		l, a := spawnLab(t, n)
+		in(t, n, a, func(self *banyan.Self) {
+			by := []int{1}
+			banyan.CastAfter(self, time.Second, bumpFirst{by})
+			banyan.CastEvery(self, 2*time.Second, bumpFirst{by})
+			by[0] = 2
+		})
+		for range 3 {
+			if got := nextOf[int](t, l.infos); got != 1 {
+				t.Errorf("got %d, which was written after the timer had started", got)
+			}
+		}
 	})
 }
 
