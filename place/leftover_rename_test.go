@@ -22,11 +22,19 @@ type (
 		Amounts refundAmounts
 		Coupon  refundCoupon
 	}
+	oldRefundCast struct {
+		Coupon struct {
+			Code string `etf:",omitempty"`
+		}
+	}
 )
 
 func (refundCast) Cast(*refundDesk, *banyan.Self) error { return nil }
 
-func init() { banyan.RegisterCast[refundCast]("%leftover_refund") }
+func init() {
+	banyan.RegisterCast[refundCast]("%leftover_refund")
+	banyan.RegisterType[oldRefundCast]("#{}")
+}
 
 func TestForwardedCastWithRenamedFieldIsRefused(t *testing.T) {
 	node, err := banyan.Start("a@sim", banyan.WithLogger(slog.New(slog.DiscardHandler)))
@@ -35,15 +43,8 @@ func TestForwardedCastWithRenamedFieldIsRefused(t *testing.T) {
 	}
 	defer node.Stop(context.Background())
 	type fields = map[etf.Atom]any
-	type oldCoupon = struct {
-		Amounts struct{ Order int }
-		Coupon  struct {
-			Code string `etf:",omitempty"`
-		}
-	}
-	var optional oldCoupon
+	var optional oldRefundCast
 	optional.Coupon.Code = "a"
-	banyan.RegisterType[oldCoupon]("#{}")
 	for _, c := range []struct {
 		name string
 		cast any // a pointer to what the previous holder's build has

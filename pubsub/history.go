@@ -2,11 +2,11 @@
 
 package pubsub
 
-// Subscribe waits for the nodes that are connected and respond. Any other node may publish to the topic before it learns
-// of the subscription. This file reports that, and only that:
+// Subscribe waits for the nodes that are connected and respond. Any other node may publish to the topic before it
+// learns of the subscription. This file reports that, and only that:
 //
 //  1. Each broker remembers when it has last published to each topic.
-//  2. When it learns that a peer subscribes to a topic, it reports the age of the last message that it has not sent there.
+//  2. When it learns that a peer subscribes to a topic, it reports the age of the last message not sent there.
 //  3. The peer fails the subscriptions that had begun by then, unless their Subscribe has waited for this broker.
 //
 // Ages need no common clock. The time in transit makes a message seem later, so no loss is overlooked.

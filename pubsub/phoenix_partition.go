@@ -2,8 +2,8 @@
 
 package pubsub
 
-// An Elixir node keeps no record of its broadcasts. So if the connection to one closes while its PubSub runs, all topics
-// of that PubSub may have lost messages. Their subscriptions fail when the node returns, and if it is still away after
+// An Elixir node keeps no record of its broadcasts. So if the connection to one closes while its PubSub runs, all
+// its topics may have lost messages. Their subscriptions fail when the node returns, and if it is still away after
 // reconnectWait. A PubSub that stops before its node does, as in a deploy, has lost nothing.
 
 import (

@@ -164,7 +164,8 @@ var errInvalid = errors.New("invalid list of hints")
 func (r *Reader) Reset(list []byte, base, end int) error {
 	clear(r.types)
 	clear(r.optional)
-	r.rest, r.last, r.types, r.optional = nil, base, r.types[:0], r.optional[:0]
+	r.rest, r.last, r.types = nil, base, r.types[:0]
+	r.optional = r.optional[:0]
 	at, stacked := base, 0
 	for rest := list; len(rest) > 0; {
 		h, ok := parse(rest)
