@@ -27,9 +27,10 @@ type engine[St comparable] struct {
 	phase phase
 	fault error // a misplaced action, which fails the step
 
-	limits banyan.Limits // of the postponed events
-	bytes  int64         // of the postponed events
-	swept  time.Time     // when abandoned events were last dropped
+	limits  banyan.Limits // of the postponed events
+	bytes   int64         // of the postponed events
+	dropped int           // since a change of state last made space
+	swept   time.Time     // when abandoned events were last dropped
 
 	enter   Enterer[St]
 	self    *banyan.Self   // nil until it begins
@@ -193,7 +194,7 @@ func (e *engine[St]) settle() error {
 	}
 	switch {
 	case changed:
-		e.bytes = 0 // the postponed events go to the queue
+		e.bytes, e.dropped = 0, 0 // the postponed events go to the queue
 	case e.said.postpone:
 		e.bytes += e.said.event.Size()
 	}

@@ -10,7 +10,7 @@ import (
 
 // What a machine is told, or ends with.
 var (
-	// ErrTooManyPostponed is the error of Postpone when the limit of [Postponed] is reached. It is a
+	// ErrTooManyPostponed is the answer to a call that cannot be postponed because as many events wait as may. It is a
 	// banyan.ErrMailboxFull.
 	ErrTooManyPostponed error = tooMany{}
 	// ErrMisplaced ends a machine that changes its state, postpones or inserts where that cannot be: in Enter, or, for
@@ -72,8 +72,9 @@ type Option func(*options)
 
 type options struct{ limits banyan.Limits }
 
-// Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it Postpone
-// returns ErrTooManyPostponed. Calls whose callers have given up make room.
+// Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it a call is
+// answered ErrTooManyPostponed, and a cast or plain message is dropped, with one log record. Calls whose callers
+// have given up make room.
 func Postponed(l banyan.Limits) Option { return func(o *options) { o.limits = l } }
 
 // In gives a machine that begins in a state, to be embedded.
@@ -124,9 +125,8 @@ func (m *Machine[St]) Repeat() {
 }
 
 // Postpone has the present event handled again after the next change of state, before newer ones. The reply of a call
-// stays open meanwhile: return the error that Postpone gives, and any value. The error is ErrTooManyPostponed, or
-// banyan.ErrWrongTicket if the handler has deferred the reply. Like any error of a cast or of Info, it stops the
-// machine: ignore it there if the event may be dropped. OTP: the action postpone.
+// stays open meanwhile: return the error that Postpone gives, and any value. The error is ErrTooManyPostponed, for a call,
+// a post or a reminder, or banyan.ErrWrongTicket if the handler has deferred the reply. OTP: the action postpone.
 func (m *Machine[St]) Postpone() error { return m.engine().postpone() }
 
 // CancelStateTimeout cancels the state time-out, if it runs.

@@ -30,9 +30,9 @@ func (e *engine[St]) postpone() error {
 	case e.fits(event):
 	case stored || event.IsCall():
 		return ErrTooManyPostponed
-	default: // it becomes an exit reason, unless the handler ignores it
-		return fmt.Errorf("statem: postpone %s in state %v: %w: raise statem.Postponed, or ignore this error to drop the event",
-			event.String(), e.core.state, ErrTooManyPostponed)
+	default:
+		e.drop(event)
+		return nil
 	}
 	kept, err := event.Keep(e.self)
 	if err != nil {
@@ -70,4 +70,14 @@ func (e *engine[St]) sweep() {
 		event.Drop(e.self)
 		return true
 	})
+}
+
+// drop discards and counts an event that does not fit.
+func (e *engine[St]) drop(event banyan.Message) {
+	event.Drop(e.self)
+	e.dropped++
+	if e.dropped == 1 {
+		e.self.Node().Logger().Warn("state machine drops events: too many are postponed", "pid", e.self.PID().String(),
+			"state", fmt.Sprint(e.core.state), "postponed", len(e.core.postponed), "event", event.String())
+	}
 }

@@ -199,7 +199,7 @@ func (e *engine[St]) Commit() {
 	if t.moved {
 		e.core.postponed = append(e.core.postponed, t.postponed[:t.released]...)
 		e.core.release()
-		e.bytes = 0
+		e.bytes, e.dropped = 0, 0
 	}
 	e.core.postponed = append(e.core.postponed, t.postponed[t.released:]...)
 	e.bytes += t.bytes

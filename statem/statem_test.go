@@ -133,11 +133,15 @@ func TestPostponedIsBounded(t *testing.T) {
 		if o := onenode.Receive(r, r.async(work("b"))); !errors.Is(o.err, statem.ErrTooManyPostponed) || !errors.Is(o.err, banyan.ErrMailboxFull) {
 			t.Error(o.err)
 		}
-		var refusal error
-		r.cast(do{"dropped", func(l *lab, _ *banyan.Self) error { refusal = l.Postpone(); return nil }})
+		before := r.n.Stats().DeadLetters
+		r.cast(postponed)
+		r.cast(postponed)
 		synctest.Wait()
-		if !errors.Is(refusal, statem.ErrTooManyPostponed) {
-			t.Errorf("a cast that does not fit: %v", refusal)
+		if got := r.n.Stats().DeadLetters - before; got != 2 {
+			t.Error(got, "dead letters")
+		}
+		if got := r.out.Count("too many are postponed"); got != 1 {
+			t.Error(got, "log records")
 		}
 		r.cast(to("free"))
 		if o := onenode.Receive(r, a); o.err != nil {
@@ -149,17 +153,6 @@ func TestPostponedIsBounded(t *testing.T) {
 		r.cast(to("free"))
 		onenode.Receive(r, b)
 	}, statem.Postponed(banyan.Limits{Messages: 2}))
-}
-
-// A machine does not continue without an event that it has meant to keep.
-func TestCastThatCannotBePostponedStopsTheMachine(t *testing.T) {
-	bubble(t, "busy", func(r *rig) {
-		waiting := r.async(work("a"))
-		r.cast(do{"c", func(l *lab, _ *banyan.Self) error { return l.Postpone() }})
-		if o := onenode.Receive(r, waiting); !errors.Is(o.err, banyan.ErrDied) || !errors.Is(o.err, statem.ErrTooManyPostponed) {
-			t.Error(o.err)
-		}
-	}, statem.Postponed(banyan.Limits{Messages: 1}))
 }
 
 func TestPostponedIsBoundedInBytes(t *testing.T) {
