@@ -133,8 +133,8 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 			return true
 		}
 	}
-	if err == nil && found.ID != "" && found.Outcome == nil {
-		err = l.keepUndoneOrigin(&c.stamp)
+	if err == nil && found.Outcome == nil && (found.ID != "" || a.record.Restored != 0) {
+		err = l.keepUndoneLineage(&c.stamp)
 	}
 	if err == nil && c.ofProbe && found.Outcome == nil && c.earlier == nil {
 		err = errProbeFailed

@@ -76,6 +76,10 @@ type cause struct {
 	// idUsed says that the handler has got an id that derives from this one, which another system may know by now.
 	idUsed atomic.Bool
 
+	// Of a post: see inheritRepeat.
+	unrepeatable bool
+	repeatsUntil int64
+
 	// occurrence is when a reminder was due, or 0. catchesUp says that it is handled on its own after a restore.
 	occurrence int64
 	catchesUp  bool

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -70,7 +71,7 @@ type restoreReply struct {
 // A restore affects the entity's other data as follows:
 //
 //   - The calls that it undoes lose their stored replies. A repeat with the same [Once] key, or from the same
-//     reminder, takes effect again.
+//     reminder, takes effect again. Its calls and posts do so only in the entities that were restored too.
 //   - Log entries that were deleted with the entity are restored, up to 64 MiB, and are not delivered to consumers
 //     again. Later log entries are kept.
 //   - Pending posts and jobs are unchanged. A post or job that has run or was canceled since the backup is not
@@ -187,16 +188,26 @@ func (m restoreEntity) describe(ctx context.Context, l *localKind, live store.Re
 		}
 	}
 	again, lost := lacking(after, live.Reminders), lacking(m.Backup.Reminders, after)
-	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts and jobs, "+
-		"also to keys that are not restored", again...)
+	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and their jobs run again", again...)
+	forgotten := lacking(dueBefore(after, now.Add(-l.kind.d.remembersReminders())), live.Reminders)
+	say(m.Reminders && len(forgotten) > 0, "reminders are older than the receipts of their calls and posts, "+
+		"which take effect twice in keys that are not restored", forgotten...)
 	say(!m.Reminders && len(lost) > 0, "reminders that have fired or changed since the backup do not fire again", lost...)
 	replaced := lacking(live.Reminders, after)
 	say(len(replaced) > 0, "reminders that were set since the backup are dropped", replaced...)
-	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts and jobs, "+
-		"also in keys that are not restored")
-	say(!m.Backup.Receipts.Known, "calls since the backup keep their stored replies")
+	say(undoesCalls, "calls and posts since the backup take effect again if they are repeated, and their jobs run again")
+	say(!m.Backup.Receipts.Known, "calls since the backup keep their stored replies, and repeated posts are dropped")
 	say(laterEntries, "the log keeps the entries since the backup")
 	return reply, nil
+}
+
+// remembersReminders returns how long receivers recognize the calls and posts of a reminder's turn, at least.
+func (d *declaration) remembersReminders() time.Duration {
+	return max(d.retention, calltrail.Retention)
+}
+
+func dueBefore(list []store.Reminder, t time.Time) []store.Reminder {
+	return slices.DeleteFunc(slices.Clone(list), func(r store.Reminder) bool { return r.At >= t.UnixMicro() })
 }
 
 // lacking returns the quoted names of the reminders of a list that another does not have with the same time.

@@ -31,13 +31,15 @@ type detail struct {
 	earlier string
 	// instance is that of the call's lineage. Only receipts have it.
 	instance string
-	// origin is that of the call's lineage. Only the receipts of keys have it: see keepUndoneOrigin.
+	// origin is that of the call's lineage. Only the receipts of keys have it: see keepUndoneLineage.
 	origin string
 	// rank is that of a derived call's stamp. Only receipts have it.
 	rank int
 	// sender is the digest of turn.Request.Identity, or "". Calls in which it differs are not repeats.
 	sender string
 	receiptFlags
+	// workInstance is that of the call's stamp. Only receipts have it.
+	workInstance string
 }
 
 // receiptFlags describe a derived call that has not changed its receiver. Only receipts have them.
@@ -61,7 +63,8 @@ func (d detail) encode() string {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
 	flags := flagIf(d.bound, 1) | flagIf(d.callsChanged, 2)
-	ranked := d.rank > 0 || d.sender != "" || flags != 0
+	flagged := flags != 0 || d.workInstance != ""
+	ranked := d.rank > 0 || d.sender != "" || flagged
 	if d.instance != "" || d.origin != "" || ranked {
 		b = append(binary.AppendUvarint(b, uint64(len(d.instance))), d.instance...)
 	}
@@ -71,11 +74,14 @@ func (d detail) encode() string {
 	if ranked {
 		b = binary.AppendUvarint(b, uint64(d.rank))
 	}
-	if d.sender != "" || flags != 0 {
+	if d.sender != "" || flagged {
 		b = append(binary.AppendUvarint(b, uint64(len(d.sender))), d.sender...)
 	}
-	if flags != 0 {
+	if flagged {
 		b = binary.AppendUvarint(b, flags)
+	}
+	if d.workInstance != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(d.workInstance))), d.workInstance...)
 	}
 	return string(b)
 }
@@ -102,6 +108,9 @@ func parseDetail(text string) detail {
 	if len(in.Rest) > 0 {
 		flags := in.Next()
 		d.bound, d.callsChanged = flags&1 != 0, flags&2 != 0
+	}
+	if len(in.Rest) > 0 {
+		d.workInstance = string(in.Bytes())
 	}
 	return d
 }

@@ -126,10 +126,13 @@ func (c *cause) idempotentDigest() string {
 
 // instanceOfWork returns the instance of what a turn adds.
 func (c *cause) instanceOfWork() string {
-	if c.instance == "" && c.mayShareID() {
-		return newInstance()
+	if c.instance != "" || !c.mayShareID() {
+		return c.instance
 	}
-	return c.instance
+	if c.call.workInstance == "" {
+		c.call.workInstance = newInstance()
+	}
+	return c.call.workInstance
 }
 
 // mayShareID reports whether another cause may have the same id: see lineage.
@@ -153,9 +156,14 @@ func (w *turnWork) identify(item *store.Item, content reflect.Value) {
 	}
 	sort := digestOf(c.root(), item.To, item.Key, item.Name, name)
 	item.ID = c.added.next(sort)
-	if name == "" && content.IsValid() && item.To != "" && !c.postponed {
-		w.posts = append(w.posts, rankedPost{sort, contentOf(content), item.ID})
+	var message string
+	if content.IsValid() && item.To != "" {
+		message = contentOf(content)
+		if name == "" && !c.postponed {
+			w.posts = append(w.posts, rankedPost{sort, message, item.ID})
+		}
 	}
+	item.Repeat = c.repeatMark(item, message).Encode()
 	item.Instance = c.instanceOfWork()
 	if c.postponed {
 		item.ID = postponedID(item.ID, string(item.Data))
@@ -351,7 +359,11 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 	var described []byte
 	if name == "" {
 		r := runOf(ctx)
-		described, err = codec.Content(content, r != nil && r.idsHaveTimes)
+		withTimes := r != nil && r.idsHaveTimes
+		if withTimes && item.To != "" && r.repeat.Until != 0 { // the job of a repeated turn must give its post the same id
+			withTimes = false
+		}
+		described, err = codec.Content(content, withTimes)
 		if err != nil {
 			described = item.Data
 		}
@@ -374,4 +386,5 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 func identifyResult(job store.Item, post *store.Item) {
 	post.ID = deriveID(cmp.Or(job.Cause, job.ID), "result", post.Name)
 	post.Instance = job.Instance
+	post.Repeat = job.Repeat
 }

@@ -75,6 +75,8 @@ type stamp struct {
 	rank int
 	// receiptFlags are set by the receiver, and are not encoded.
 	receiptFlags
+	// workInstance is likewise. It is the instance of what the call's turn has added, or "": see instanceOfWork.
+	workInstance string
 
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
@@ -231,11 +233,12 @@ func (s *stamp) reusable() bool { return s.sort == stampOnce || s.stableID != ""
 
 // storedDetail returns the detail for the receipt of the call.
 func (s *stamp) storedDetail() string {
-	if s.instance == "" && s.sort != stampOnce && s.rank == 0 || s.detail == "" {
+	if s.instance == "" && s.sort != stampOnce && s.rank == 0 && s.workInstance == "" || s.detail == "" {
 		return s.detail
 	}
 	d := parseDetail(s.detail)
 	d.instance, d.rank, d.receiptFlags = s.instance, s.rank, s.receiptFlags
+	d.workInstance = s.workInstance
 	if s.sort == stampOnce {
 		d.origin = s.origin
 	}

@@ -101,6 +101,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			IfExists:  p.IfExists,
 			Origin:    p.Origin,
 			Instance:  p.Instance,
+			Repeat:    p.Repeat,
 			Hold:      hold,
 			Awaits:    r.Awaits,
 			Session:   witness.Session,

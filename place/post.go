@@ -432,6 +432,7 @@ func errStalled(to target) error {
 
 // postUnlessSent is postIn, unless an earlier run has stored the post. sent may be nil.
 func (p *Placer) postUnlessSent(tx *db.Tx, to target, item store.Item, sent *sentRows) error {
+	sent = sent.markPost(&item)
 	if repeated, err := sent.write(tx, p.store); repeated || err != nil {
 		return err
 	}

@@ -39,6 +39,7 @@ type postCall struct {
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
+	Repeat   []byte `etf:",omitempty"` // see post_repeat.go
 	// Hold is how long after this attempt a state machine may keep the post. Awaits says
 	// that the attempt waits for the result of a post that is held already. See machine_posts.go.
 	Hold   time.Duration `etf:",omitempty"`
@@ -158,17 +159,18 @@ func (a *activation) receive(m postCall, handle func() error) (isNew bool, err e
 	if deadline, ok := a.self.Deadline(); ok {
 		dbHooks.Adopt(a.tenure.p.db, external.Witness{Session: m.Session, Seq: m.Commit}, m.Timeout-time.Until(deadline))
 	}
-	var second bool
-	var receipts []store.Receipt
-	if m.Own {
-		second, receipts, err = a.calls.isSecondCopy(m.ID)
-		if err != nil {
-			return false, fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+	second, receipts, err := a.calls.checkRepeat(m)
+	switch {
+	case errors.Is(err, errDiverged):
+		handle = func() error { return Permanent(errDiverged) }
+	case err != nil:
+		return false, fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+	case second:
+		handle = func() error {
+			a.createsNothing()
+			return nil
 		}
-	}
-	if second {
-		handle = func() error { return nil }
-	} else if m.Deaths >= retry.MaxCrashes {
+	case m.Deaths >= retry.MaxCrashes:
 		handle = func() error { return Permanent(errors.New(retry.Crash.Text)) }
 	}
 	if m.Deaths > 0 { // an earlier release may have left its own count
@@ -176,6 +178,7 @@ func (a *activation) receive(m postCall, handle func() error) (isNew bool, err e
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})
+	a.cause.Load().inheritRepeat(m)
 	began := time.Now()
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = failure.Usable(handle()) }); p != nil {

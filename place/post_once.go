@@ -118,6 +118,7 @@ func (l *callLedger) handleOnce(m oncePost, handle func() error) error {
 		l.renew(&stampedCall{stamp: s}, found)
 		return nil
 	}
+	a.cause.Load().unrepeatable = false // the key may come again
 	if err := handle(); err != nil || a.hasPostponed() {
 		return err
 	}

@@ -54,11 +54,11 @@ func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.R
 	return false, []store.Receipt{receipt}, nil
 }
 
-// keepUndoneOrigin is for a keyed call whose earlier run the restore of the key has undone. The same message gets the
-// origin of that run, and another message one of its own. A nested call needs nothing: its origin derives from that of
-// its cause.
-func (l *callLedger) keepUndoneOrigin(s *stamp) error {
-	if s.sort != stampOnce {
+// keepUndoneLineage is for a call whose earlier run the restore of the key may have undone. The work of the same message
+// gets the origin and the instance that it had in that run. Another message with a key gets an origin of its own. The
+// origin of a nested call derives from that of its cause.
+func (l *callLedger) keepUndoneLineage(s *stamp) error {
+	if !s.reusable() {
 		return nil
 	}
 	undone, err := l.findReceipt(store.UndonePrefix+s.receiptID(), s)
@@ -71,7 +71,8 @@ func (l *callLedger) keepUndoneOrigin(s *stamp) error {
 	case undone.Digest == "":
 	case s.digest == undone.Digest || parseDetail(s.detail).agrees(first):
 		s.origin = cmp.Or(first.origin, s.origin)
-	default:
+		s.workInstance = first.workInstance
+	case s.sort == stampOnce:
 		s.origin = digestOf(s.origin, s.digest)
 	}
 	return nil

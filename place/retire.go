@@ -88,7 +88,7 @@ func isKindOwner(owner string) bool {
 
 func isBuiltinOwner(owner string) bool {
 	name, entities := store.SplitOwner(owner)
-	return entities && (name == deskKind || name == runKind)
+	return entities && isBuiltinKind(name)
 }
 
 // checkNames refuses a build that looks as if it had renamed something. It writes nothing: call record once the build

@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/premise"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // workRun is one run of a job, a step, a log entry or a request with an idempotency key. It is to them what a cause is
@@ -33,6 +34,8 @@ type workRun struct {
 	workID
 	log    *addlog.Attempt // nil unless the work has a row
 	option *requestOption  // nil unless it is a request
+
+	repeat store.Repeat // the mark of a job: see post_repeat.go
 
 	added positions // see identifyDetached
 	sent  positions // see sentRows

@@ -18,7 +18,8 @@ import (
 )
 
 const notUndone = `A restore of keys does not undo what they have done since the backup: calls to other entities, posts, jobs and outside
-effects stay, and pending ones still run. The posts that they have received since the backup do not come again.
+effects stay, and pending ones still run. The posts that they have received since the backup come again only if
+the turn of a restored sender happens again.
 Jobs and delayed posts that were canceled or have run since the backup are not restored: add them again if a state expects them.`
 
 func entityRestoreCommand() *cobra.Command {

@@ -51,4 +51,4 @@ type Work struct {
 
 // OutboxCaveat ends the caveats of every key whose state is restored. The command prints it once for all.
 const OutboxCaveat = "jobs and delayed posts that were canceled or have run since the backup are not restored, " +
-	"and posts that were received since then do not come again"
+	"and posts that were received since then come again only if the turn of a restored sender happens again"

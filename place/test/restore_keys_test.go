@@ -68,7 +68,7 @@ func TestRestoreRepeatsExactlyWhatItHasUndone(t *testing.T) {
 				for _, key := range want.restored {
 					result, err := restoreKey(t, c, backup, "fund", key, place.RestoreOptions{Reminders: true})
 					must(t, err)
-					caveat := map[string]string{"payer": `repeat their posts and jobs, also to keys that are not restored: "r"`, "payee": "take effect again"}[key]
+					caveat := map[string]string{"payer": `fire again, and their jobs run again: "r"`, "payee": "take effect again"}[key]
 					if !strings.Contains(result.Caveats, caveat) || !strings.Contains(result.Caveats, "were canceled") {
 						t.Errorf("%s: got the caveats %q, want %q", key, result.Caveats, caveat)
 					}
