@@ -68,16 +68,21 @@ func Of(node nodelocal.Node) []Link {
 
 // terminal returns the program's terminal, or nil if its output may be a log.
 func terminal() io.Writer {
+	return terminalOf(os.Getppid(), []string{"/proc/1/fd/1", "/proc/1/fd/2"}, os.Stderr, os.Stdout)
+}
+
+// terminalOf is terminal for a process with the given parent and outputs. logs are the outputs of process 1.
+func terminalOf(parent int, logs []string, outputs ...*os.File) io.Writer {
 	// The terminal of a container's main process is its log, and that of a daemon is the console.
-	if os.Getppid() <= 1 {
+	if parent <= 1 {
 		return nil
 	}
 	var ignored []os.FileInfo
-	for _, path := range []string{os.DevNull, "/proc/1/fd/1", "/proc/1/fd/2"} {
+	for _, path := range append(logs, os.DevNull) {
 		info, _ := os.Stat(path) // SameFile accepts nil
 		ignored = append(ignored, info)
 	}
-	for _, f := range []*os.File{os.Stderr, os.Stdout} {
+	for _, f := range outputs {
 		info, err := f.Stat()
 		isIgnored := slices.ContainsFunc(ignored, func(other os.FileInfo) bool { return os.SameFile(info, other) })
 		if err == nil && info.Mode()&os.ModeCharDevice != 0 && !isIgnored {
