@@ -69,19 +69,50 @@ func (l *Lock) Unlock() error {
 	return errors.Join(unlockFile(f), f.Close())
 }
 
-// Private makes folders that nobody but this user can look into. It warns of those that were open.
+// Private creates directories that only this user can access, or closes them to others. It fails if it cannot close one
+// that all users can access.
 func Private(dirs ...string) error {
 	for _, dir := range dirs {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := makePrivate(dir, os.Chmod); err != nil {
 			return err
-		}
-		if st, err := os.Stat(dir); err == nil && st.Mode().Perm()&0o077 != 0 {
-			if err := os.Chmod(dir, 0o700); err != nil { // refused to those who do not own it
-				slog.Warn("db: other users of this machine may read the rows: set the directory's mode to 0700", "error", err)
-			} else if runtime.GOOS != "windows" { // which has no such modes
-				slog.Warn("db: other users of this machine could read the rows; the directory's mode is now 0700", "folder", dir)
-			}
 		}
 	}
 	return nil
+}
+
+func makePrivate(dir string, chmod func(string, os.FileMode) error) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	info, err := os.Stat(dir)
+	if err != nil || info.Mode().Perm()&0o077 == 0 || runtime.GOOS == "windows" { // which has no such modes
+		return err
+	}
+	err = chmod(dir, 0o700) // only its owner may
+	if err == nil {
+		slog.Warn("db: other users of this machine could read the rows; the directory's mode is now 0700", "folder", dir)
+		return nil
+	}
+	if isPublic(dir) { // the owner may have shared it with a group, as Kubernetes does with fsGroup
+		return fmt.Errorf("all users of this machine can read the rows in %s: set the mode of that directory or of a parent "+
+			"to 0700 or 0770, on a network share with the mount option dir_mode: %w", dir, err)
+	}
+	return nil
+}
+
+// isPublic reports whether all users can enter a directory.
+func isPublic(dir string) bool {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for ; err == nil; dir = filepath.Dir(dir) {
+		if info, err := os.Stat(dir); err != nil || info.Mode().Perm()&0o001 == 0 {
+			return false
+		}
+		if dir == filepath.Dir(dir) {
+			return true
+		}
+	}
+	return false
 }

@@ -5,8 +5,10 @@
 package disk
 
 import (
+	"errors"
 	"log"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -25,5 +27,26 @@ func TestPrivate(t *testing.T) {
 	}
 	if st, err := os.Stat(dir); err != nil || st.Mode().Perm() != 0o700 || strings.Count(said.String(), "WARN") != 1 {
 		t.Errorf("%v, %v; the log has %q", st, err, &said)
+	}
+}
+
+func TestDirectoryOfAnotherOwner(t *testing.T) {
+	parent, err := os.MkdirTemp("/tmp", "private") // the parents of t.TempDir may be private
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(parent)
+	dir := filepath.Join(parent, "log")
+	for _, c := range []struct {
+		parent, dir os.FileMode
+		refused     bool
+	}{{0o755, 0o777, true}, {0o755, 0o770, false}, {0o700, 0o777, false}} {
+		if err := errors.Join(os.MkdirAll(dir, 0o700), os.Chmod(dir, c.dir), os.Chmod(parent, c.parent)); err != nil {
+			t.Fatal(err)
+		}
+		err := makePrivate(dir, func(string, os.FileMode) error { return os.ErrPermission })
+		if (err != nil) != c.refused {
+			t.Errorf("%+v: got %v", c, err)
+		}
 	}
 }
