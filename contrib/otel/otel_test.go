@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -195,6 +196,7 @@ func TestVariables(t *testing.T) {
 		"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=x OTEL_SDK_DISABLED=TRUE":    "false <nil>",
 		"OTEL_EXPORTER_OTLP_ENDPOINT=x OTEL_TRACES_EXPORTER=none":        "false <nil>",
 		"OTEL_EXPORTER_OTLP_ENDPOINT=x OTEL_EXPORTER_OTLP_PROTOCOL=grpc": "use http/protobuf",
+		"OTEL_EXPORTER_OTLP_ENDPOINT=x OTEL_TRACES_EXPORTER=unknown":     "true <nil>",
 		"OTEL_TRACES_EXPORTER=zipkin":                                    "use otlp or none",
 	} {
 		env := map[string]string{}
@@ -202,7 +204,7 @@ func TestVariables(t *testing.T) {
 			name, value, _ := strings.Cut(setting, "=")
 			env[name] = value
 		}
-		if got := fmt.Sprintln(wantsExporter(func(name string) string { return env[name] })); !strings.Contains(got, want) {
+		if got := fmt.Sprintln(wantsExporter(func(name string) string { return env[name] }, slog.New(slog.DiscardHandler))); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", settings, got, want)
 		}
 	}

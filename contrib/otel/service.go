@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"reflect"
@@ -36,8 +37,8 @@ import (
 // If the program has set the global provider of package go.opentelemetry.io/otel, all spans go there. Otherwise, if
 // OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
 // OTLP over HTTP, configured by the standard OTEL_* variables, and flushes when the service stops. It then also sets
-// the global provider, and the propagator unless the program has. An invalid or unsupported variable is logged, and
-// does not stop the service.
+// the global provider, and the propagator unless the program has. The service does not start with an unsupported
+// exporter or protocol, or with invalid resource attributes.
 func Tracing() service.Option {
 	declare()
 	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {
@@ -100,25 +101,50 @@ type exporter struct {
 	done     chan struct{}
 }
 
-// wantsExporter reads the variables that the SDK leaves to its caller.
-func wantsExporter(getenv func(string) string) (bool, error) {
+// The values that the OpenTelemetry specification defines, and this package does not support.
+var (
+	unsupportedExporters = []string{"zipkin", "jaeger", "console", "logging", "otlp/stdout"}
+	unsupportedProtocols = []string{"grpc"}
+)
+
+// wantsExporter reads the variables that the SDK leaves to its caller. It refuses a value that it does not support. The
+// specification requires it to log and ignore one that it does not recognize.
+func wantsExporter(getenv func(string) string, log *slog.Logger) (bool, error) {
 	env := func(name string) string { return strings.ToLower(strings.TrimSpace(seam.CleanSetting(getenv(name)))) }
-	kind := env("OTEL_TRACES_EXPORTER")
-	protocol := cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), env("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf")
-	switch {
-	case env("OTEL_SDK_DISABLED") == "true", kind == "none",
-		cmp.Or(kind, env("OTEL_EXPORTER_OTLP_ENDPOINT"), env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")) == "":
+	if env("OTEL_SDK_DISABLED") == "true" {
 		return false, nil
-	case kind != "" && !slices.Contains(strings.Fields(strings.ReplaceAll(kind, ",", " ")), "otlp"):
-		return false, fmt.Errorf("otel: OTEL_TRACES_EXPORTER=%q is not supported: use otlp or none", kind)
-	case protocol != "http/protobuf" && protocol != "http/json": // collectors serve both at one address
-		return false, fmt.Errorf("otel: the OTLP protocol %q is not supported: use http/protobuf, which collectors serve on port 4318", protocol)
+	}
+	ignore := func(name, value string) {
+		log.Warn("ignoring an unknown value, as OpenTelemetry specifies", "variable", name, "value", value)
+	}
+	wanted := cmp.Or(env("OTEL_EXPORTER_OTLP_ENDPOINT"), env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")) != ""
+	kinds := strings.Fields(strings.ReplaceAll(env("OTEL_TRACES_EXPORTER"), ",", " "))
+	for _, kind := range kinds {
+		if slices.Contains(unsupportedExporters, kind) {
+			return false, fmt.Errorf("otel: the exporter %q in OTEL_TRACES_EXPORTER is not supported: use otlp or none", kind)
+		}
+		if kind != "otlp" && kind != "none" {
+			ignore("OTEL_TRACES_EXPORTER", kind)
+		}
+	}
+	if !slices.Contains(kinds, "otlp") && (!wanted || slices.Contains(kinds, "none")) {
+		return false, nil
+	}
+	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL"} {
+		switch protocol := env(name); {
+		case protocol == "http/protobuf", protocol == "http/json": // collectors serve both at one address
+			return true, nil
+		case slices.Contains(unsupportedProtocols, protocol):
+			return false, fmt.Errorf("otel: %s=%s is not supported: use http/protobuf, which collectors serve on port 4318", name, protocol)
+		case protocol != "":
+			ignore(name, protocol)
+		}
 	}
 	return true, nil
 }
 
 func startExporter(ctx context.Context, s *service.Service) (service.Running, error) {
-	wanted, err := wantsExporter(os.Getenv)
+	wanted, err := wantsExporter(os.Getenv, s.Node.Logger())
 	if wanted && len(global.GetTextMapPropagator().Fields()) == 0 {
 		global.SetTextMapPropagator(propagation.TraceContext{})
 	}
@@ -130,9 +156,7 @@ func startExporter(ctx context.Context, s *service.Service) (service.Running, er
 		e.provider, err = newProvider(ctx, s.Node)
 	}
 	if err != nil {
-		s.Node.Logger().Warn("traces are not exported", "error", err,
-			"remedy", "correct the OTEL_* variables, or set the global provider in main")
-		return nil, nil
+		return nil, fmt.Errorf("%w; or set the global tracer provider in main, or OTEL_SDK_DISABLED=true", err)
 	}
 	e.tracer = e.provider.Tracer(scope)
 	exporters.Store(s.Node, e)
@@ -148,8 +172,8 @@ func newProvider(ctx context.Context, node *banyan.Node) (_ *sdk.TracerProvider,
 	origin, err := resource.New(ctx, resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", name), attribute.String("service.instance.id", string(node.Name()))),
 		resource.WithFromEnv())
-	if err != nil { // origin has the valid ones
-		node.Logger().Warn("ignoring invalid entries of OTEL_RESOURCE_ATTRIBUTES", "error", err)
+	if err != nil {
+		return nil, fmt.Errorf("otel: OTEL_RESOURCE_ATTRIBUTES: %w: use key=value, separated by commas", err)
 	}
 	client, err := otlptracehttp.New(ctx)
 	if err != nil {

@@ -3,6 +3,8 @@
 package otel
 
 import (
+	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -38,13 +40,37 @@ func exportedBy(t *testing.T, variable string) string {
 	return c.nodes["otel.balance"]
 }
 
-func TestVariablesNeverStopTheService(t *testing.T) {
+func TestUnusableVariableIsRefused(t *testing.T) {
 	for variable, want := range map[string]string{
-		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":                  "",
-		"OTEL_BSP_MAX_QUEUE_SIZE=-1":                        "shop shop@127.0.0.1", // the SDK uses its default
-		"OTEL_BSP_MAX_QUEUE_SIZE=9223372036854775807":       "",
-		"OTEL_TRACES_EXPORTER=console, OTLP":                "shop shop@127.0.0.1",
-		"OTEL_RESOURCE_ATTRIBUTES=broken,service.name=till": "till shop@127.0.0.1",
+		"OTEL_EXPORTER_OTLP_PROTOCOL=grpc":                  "use http/protobuf",
+		"OTEL_BSP_MAX_QUEUE_SIZE=9223372036854775807":       "OpenTelemetry SDK",
+		"OTEL_TRACES_EXPORTER=console, OTLP":                "use otlp or none",
+		"OTEL_RESOURCE_ATTRIBUTES=broken,service.name=till": "use key=value",
+	} {
+		t.Run(variable, func(t *testing.T) {
+			collector := httptest.NewServer(http.NotFoundHandler())
+			defer collector.Close()
+			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
+			name, value, _ := strings.Cut(variable, "=")
+			t.Setenv(name, value)
+			args := append(conformance.NodeArgs(t), "-data", t.TempDir(), "-log-level", "error")
+			n, err := service.Open(t.Context(), "shop", args, Tracing())
+			if err == nil {
+				conformance.Check(t, n.Close())
+			}
+			if !strings.Contains(fmt.Sprint(err), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		})
+	}
+}
+
+func TestUnknownValueIsIgnored(t *testing.T) {
+	for variable, want := range map[string]string{
+		"OTEL_EXPORTER_OTLP_PROTOCOL=unknown":        "shop shop@127.0.0.1",
+		"OTEL_BSP_MAX_QUEUE_SIZE=-1":                 "shop shop@127.0.0.1", // the SDK uses its default
+		"OTEL_TRACES_EXPORTER=unknown, OTLP":         "shop shop@127.0.0.1",
+		"OTEL_RESOURCE_ATTRIBUTES=service.name=till": "till shop@127.0.0.1",
 	} {
 		t.Run(variable, func(t *testing.T) {
 			if got := exportedBy(t, variable); got != want {
