@@ -3,6 +3,8 @@
 package dist
 
 import (
+	"errors"
+	"log/slog"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/friend"
@@ -16,6 +18,21 @@ type grant = friend.Grant[internals]
 
 // Visible returns Config.Visible.
 func (internals) Visible(t *Transport) bool { return t.cfg.Visible }
+
+// Check returns why Open would refuse the settings or the files that they name. It changes nothing, and so ignores the
+// user's default cookie, which Open may create.
+func (internals) Check(t *Transport, node string) error {
+	if err := t.cfg.Validate(); err != nil {
+		return err
+	}
+	var cookie error
+	if t.cfg.CookieFile != "" {
+		_, cookie = t.cfg.cookie()
+	}
+	_, otherCookie := t.cfg.otherCookie()
+	_, keys := t.cfg.keyring(node, slog.New(slog.DiscardHandler))
+	return errors.Join(cookie, otherCookie, keys)
+}
 
 // TLSProblem returns why peers would refuse the node's next connection, now or after a restart.
 func (internals) TLSProblem(t *Transport) error {

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -46,6 +47,19 @@ type stamp struct {
 
 // stamps are those of all files in use.
 type stamps map[string]stamp
+
+// keyring returns the keys of a node, or nil without TLS.
+func (c Config) keyring(node string, log *slog.Logger) (*keyring, error) {
+	if c.TLS == nil {
+		return nil, nil
+	}
+	_, host, _ := strings.Cut(node, "@")
+	keys, err := newKeyring(*c.TLS, host, log)
+	if err != nil {
+		return nil, err
+	}
+	return keys, keys.checkPrivate(c.CookieGroup)
+}
 
 // newKeyring reads everything once, so that a wrong file is found at the start.
 func newKeyring(cfg TLS, host string, log *slog.Logger) (*keyring, error) {

@@ -123,15 +123,9 @@ func (t *Transport) start(ctx context.Context, port port) error {
 	if err != nil {
 		return err
 	}
-	var keys *keyring
-	if t.cfg.TLS != nil {
-		_, host, _ := strings.Cut(string(port.Name()), "@")
-		if keys, err = newKeyring(*t.cfg.TLS, host, port.Logger()); err != nil {
-			return err
-		}
-		if err := keys.checkPrivate(t.cfg.CookieGroup); err != nil {
-			return err
-		}
+	keys, err := t.cfg.keyring(string(port.Name()), port.Logger())
+	if err != nil {
+		return err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

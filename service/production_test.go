@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"log"
 	"log/slog"
@@ -347,47 +346,6 @@ func TestSystemdIsNotified(t *testing.T) {
 		t.Error(err)
 	}
 	await("STOPPING=1")
-}
-
-func TestDataOfAnotherNode(t *testing.T) {
-	for _, c := range []struct {
-		dirs, data, args string
-		refusal          string
-		unused           int
-	}{
-		{"", ".", "-node a@h", "", 0},
-		{"a@h", ".", "-node a@h", "", 0},
-		{"lost+found", ".", "-node a@h", "", 0},
-		{"a@h b@h", ".", "-node c@h -nodes a@h,b@h,c@h", "", 0},
-		{"a@h d@h", ".", "-node a@h -nodes a@h,b@h,c@h", "", 0},
-		{"a@h d@h", ".", "-node c@h -nodes a@h,b@h,c@h", "", 0},
-		{"a@h d@h", ".", "-node e@h -nodes a@h,b@h,c@h", "", 0},
-		{"b@127.0.0.2", ".", "-node a@127.0.0.1 -nodes a@127.0.0.1,b@127.0.0.2", "", 0},
-		{"a@h b@h", ".", "-node b@h", "", 1},
-		{"worker@old", ".", "-node worker@new -nodes a@h", "", 1},
-		{"a@h a@h/a@h", "a@h", "-node a@h", "", 1},
-		{"a@old", ".", "-node a@new", "start with -node a@old", 0},
-		{"a@h", ".", "-node b@h", "start with -node a@h", 0},
-		{"shop@h", ".", "-node a@h -nodes a@h,b@h,c@h", "start with -node shop@h", 0},
-		{"shop@pod-1", ".", "-node shop@pod-0 -nodes shop@pod-0,shop@pod-1", "start with -node shop@pod-1", 0},
-		{"a@h", "a@h", "-node a@h", "set -data to", 0},
-	} {
-		root := t.TempDir()
-		for dir := range strings.FieldsSeq(c.dirs) {
-			if err := os.MkdirAll(filepath.Join(root, dir, "log"), 0o700); err != nil {
-				t.Fatal(err)
-			}
-		}
-		config := newConfig("shop", nil, io.Discard)
-		args := append(strings.Fields(c.args), "-data", filepath.Join(root, c.data))
-		if err := config.read(args, func(string) (string, bool) { return "", false }); err != nil {
-			t.Fatal(err)
-		}
-		unused, err := config.checkOtherData()
-		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) || len(unused) != c.unused {
-			t.Errorf("%+v: got %q, %v", c, unused, err)
-		}
-	}
 }
 
 func TestOpen(t *testing.T) {

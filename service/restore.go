@@ -27,15 +27,22 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 			first = banyan.Atom(dbHooks.Oldest(s.DB))
 		}
 		there, err := s.hasTables(ctx)
+		var restored int64
+		if err == nil && there {
+			restored, err = dbHooks.RestoredAt(ctx, s.DB)
+		}
 		switch {
 		case err != nil && (ctx.Err() != nil || !errors.Is(err, db.ErrNoQuorum)):
 			return fmt.Errorf("-restore: %w", err)
-		case err == nil && there && told:
+		case err == nil && restored != 0 && told:
 			log.Info("backup restored")
 			return nil
 		case err == nil && there:
-			log.Warn("-restore skipped: the database already has tables", "file", c.restore, "remedy",
-				"to restore, use an empty -data on all nodes: on Kubernetes, scale to 0 and delete the volume claims")
+			if err := checkRestored(restored, c.restoreSource); err != nil {
+				return fmt.Errorf("-restore %s: %w: to restore, use an empty -data on all nodes (on Kubernetes, scale to 0 and "+
+					"delete the volume claims), or an empty PostgreSQL database; to keep the data, remove the setting", c.restore, err)
+			}
+			log.Info("database has been restored already", "at", time.UnixMicro(restored))
 			return nil
 		case c.restore == "-":
 			if !told {
@@ -52,6 +59,19 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 		case <-time.After(restoreLook):
 		}
 	}
+}
+
+// checkRestored fails if a database with tables cannot be the result of restoring source. restored is when it was
+// restored, in Unix microseconds, or 0.
+func checkRestored(restored int64, source backupset.Source) error {
+	if restored == 0 {
+		return errors.New("the database already has tables, which are not from a backup")
+	}
+	if at := time.UnixMicro(restored); source.Gap(backupset.Point{Time: at}) > 0 {
+		return fmt.Errorf("the database already has tables, and was restored at %s, earlier than -restore-before",
+			at.UTC().Format(time.RFC3339))
+	}
+	return nil
 }
 
 // hasTables reports whether there are tables, other than those that a restore has begun.

@@ -44,17 +44,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := c.checkLookalikes(); err != nil {
+	if err := c.checkMachine(); err != nil {
 		return err
 	}
-	if err := c.checkOpenFiles(admission.OpenFiles()); err != nil {
-		return err
-	}
-	unused, err := c.checkOtherData()
-	if err != nil {
-		return err
-	}
-	if err := c.makeDirectories(); err != nil {
+	if err := c.eachDirectory(func(dir string) error { return os.MkdirAll(dir, 0o700) }); err != nil {
 		return err
 	}
 	s := &Service{ending: make(chan struct{}), drainTime: c.drain, queueTimeout: c.queueTimeout}
@@ -72,11 +65,6 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer outcome.LogTo(logqueue.Of(s.Node))()
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	if len(unused) > 0 {
-		logqueue.Of(s.Node).Warn("data directory also has unused databases", "unused", unused, "using", c.dataDir(),
-			"remedy", "delete them if they are obsolete; until then, no backup expires")
-		c.backupKeep = math.MaxInt // if they have the real data, their backups must not be displaced
-	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.Refused
 	nodelocal.Set(s.Node, &s.stats)
@@ -204,33 +192,27 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 	if err := s.join(ctx, c.membership(name)); err != nil {
 		return err
 	}
+	if err := c.awaitOwners(ctx, s.Node, ownerTimeout); err != nil {
+		return err
+	}
+	started, err := c.markFirstStart()
+	if err != nil {
+		return err
+	}
 	nodelocal.Set(s.Node, alarmhook.OwnDamageAlarm(true))
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
 		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report,
 		Lease: c.embeddedLease, Machine: c.machine})
-	return err
-}
-
-// checkOpenFiles refuses a limit of connections with which clients could stop the database. 0 files is no limit.
-func (c *config) checkOpenFiles(files int) error {
-	if safe := admission.DefaultLimit(files); safe > 0 && c.maxConnections > safe {
-		return fmt.Errorf("-max-connections %d would let clients take the open files that the database needs: "+
-			"use %d or less, or raise the hard limit of open files, which is %d", c.maxConnections, safe, files)
+	if err != nil {
+		return err
 	}
-	return nil
-}
-
-func (c *config) makeDirectories() error {
-	if c.postgres != "" {
-		return nil
+	if err := started(); err != nil {
+		return errors.Join(err, s.DB.Close())
 	}
-	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}} {
-		if f.dir == "" {
-			continue
-		}
-		if err := os.MkdirAll(f.dir, 0o700); err != nil {
-			return fmt.Errorf("-%s needs a writable directory: %w", f.flag, err)
-		}
+	if unused := c.unusedData(dbHooks.Members(s.DB)); len(unused) > 0 {
+		logqueue.Of(s.Node).Warn("data directory also has unused databases", "unused", unused, "using", c.dataDir(),
+			"remedy", "delete them if they are obsolete; until then, no backup expires")
+		c.backupKeep = math.MaxInt // if they have the real data, their backups must not be displaced
 	}
 	return nil
 }

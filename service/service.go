@@ -209,13 +209,15 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 		return fmt.Errorf("%s: %w: %w", name, errUsage, err)
 	}
 	if c.print {
-		c.show(os.Stdout)
-		return nil
+		err = p.printConfig(c, os.Stdout)
+	} else {
+		err = p.checkCrons(c)
 	}
-	if p.ownsProgram && c.roles == "" { // a node with a role may declare only a part
-		if err := placeHooks.CheckCrons(p.placed); err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if c.print {
+		return nil
 	}
 	if c.checkState != "" {
 		if err := p.checkState(ctx, c.backupSource(c.checkState), os.Stdout); err != nil {

@@ -114,6 +114,13 @@ func settingsExist(t *testing.T, manifest string) {
 	for _, m := range variables {
 		t.Setenv(m[1], m[2])
 	}
+	if os.Getenv("BANYAN_COOKIE_FILE") != "" { // the secret is not mounted here
+		cookie := filepath.Join(t.TempDir(), "cookie")
+		if err := os.WriteFile(cookie, []byte("a-secret-of-this-test"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("BANYAN_COOKIE_FILE", cookie)
+	}
 	if err := service.Run(t.Context(), "shop", args); err != nil {
 		t.Errorf("%s: %v", manifest, err)
 	}
