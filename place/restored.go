@@ -54,7 +54,7 @@ func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.R
 	return false, []store.Receipt{receipt}, nil
 }
 
-// keepUndoneLineage is for a call whose earlier run the restore of the key may have undone. The work of the same message
+// keepUndoneLineage is for a call whose earlier run a restore of its key may have undone. The work of the same message
 // gets the origin and the instance that it had in that run. Another message with a key gets an origin of its own. The
 // origin of a nested call derives from that of its cause.
 func (l *callLedger) keepUndoneLineage(s *stamp) error {

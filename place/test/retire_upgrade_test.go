@@ -12,7 +12,7 @@ import (
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
-// The sample has the kind "booth", and is of a release that recorded neither the names of a node nor unsaved singletons.
+// The sample has the kind "booth", from a release that recorded neither the names of a node nor unsaved singletons.
 func TestFirstUpgradeOfSingletonIsNoRename(t *testing.T) {
 	type ticker struct{ Ticks int }
 	sample, err := os.ReadFile("../testdata/format-5-identity.backup")
