@@ -3,6 +3,8 @@
 package codec
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
 )
@@ -37,10 +39,9 @@ func TestUnknownFieldsFollowTheirElement(t *testing.T) {
 				s.Lines[i].Qty++
 			}
 		}, lines{{"a", 2, 10}, {"b", 3, 20}, {"c", 4, 30}}, nil},
-		"change the label": {func(s *old) { s.Lines[1].Name = "x" }, lines{{"a", 1, 10}, {"x", 2, 20}, {"c", 3, 30}}, nil},
-		"replace one":      {func(s *old) { s.Lines[1] = line{"x", 9} }, lines{{"a", 1, 10}, {"x", 9, 0}, {"c", 3, 30}}, nil},
-		"replace all":      {func(s *old) { s.Lines = []line{{"x", 9}} }, lines{{"x", 9, 0}}, nil},
-		"pop and push":     {func(s *old) { s.Lines = append(s.Lines[1:], line{"x", 1}) }, lines{{"b", 2, 20}, {"c", 3, 30}, {"x", 1, 0}}, nil},
+		"replace one":  {func(s *old) { s.Lines[1] = line{"x", 9} }, lines{{"a", 1, 10}, {"x", 9, 0}, {"c", 3, 30}}, nil},
+		"replace all":  {func(s *old) { s.Lines = []line{{"x", 9}} }, lines{{"x", 9, 0}}, nil},
+		"pop and push": {func(s *old) { s.Lines = append(s.Lines[1:], line{"x", 1}) }, lines{{"b", 2, 20}, {"c", 3, 30}, {"x", 1, 0}}, nil},
 		"remove one and change the next": {func(s *old) { s.Lines = s.Lines[1:]; s.Lines[0].Qty = 1 },
 			lines{{"b", 1, 20}, {"c", 3, 30}}, nil},
 		"change and sort": {func(s *old) {
@@ -120,4 +121,161 @@ func TestUnknownFieldsLeaveWithTheirID(t *testing.T) {
 	got := read[books[taxed]](t, d)
 	equal(t, []taxed{got.Previous, got.Current, got.ByDesk[1], got.ByDesk[2], got.Table.all()[2]},
 		[]taxed{{2, 5, 20}, {3, 5, 0}, {5, 5, 50}, {4, 5, 40}, {6, 7, 60}})
+}
+
+type listOf[E any] struct{ List, Done []E }
+
+// turn has a build whose elements are Old change a stored list, and returns what is stored afterwards.
+func turn[Old, New any](t *testing.T, first []New, change func(*listOf[Old])) (_ listOf[New], refused bool) {
+	t.Helper()
+	d, s := stored(t, &listOf[New]{List: first}), &listOf[Old]{}
+	tr := d.open(t, s)
+	change(s)
+	c, _, err := tr.Capture(unlimited, true)
+	refused = errors.Is(err, ErrAmbiguous)
+	if refused {
+		if err := tr.RollBack(); err != nil {
+			t.Fatal(err)
+		}
+		c, _, err = tr.Capture(unlimited, true)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.apply(c)
+	return read[listOf[New]](t, d), refused
+}
+
+func TestAmbiguousChangesOfNamedElements(t *testing.T) {
+	type old = listOf[line]
+	type lines = []taxedLine
+	removeFirst := func(s *old) { s.List = s.List[1:] }
+	for name, c := range map[string]struct {
+		first       lines
+		change      func(*old)
+		lines, done lines // both nil: it is refused
+	}{
+		"remove one of two equal":                 {first: lines{{"a", 1, 10}, {"a", 1, 20}}, change: removeFirst},
+		"remove one of two that are wholly equal": {lines{{"a", 1, 10}, {"a", 1, 10}}, removeFirst, lines{{"a", 1, 10}}, nil},
+		"remove one of two equal that lie apart": {lines{{"a", 1, 10}, {"b", 1, 0}, {"a", 1, 20}}, removeFirst,
+			lines{{"b", 1, 0}, {"a", 1, 20}}, nil},
+		"edit one of two equal": {lines{{"a", 1, 10}, {"a", 1, 20}}, func(s *old) { s.List[0].Qty++ },
+			lines{{"a", 2, 10}, {"a", 1, 20}}, nil},
+		"sort two equal": {lines{{"b", 1, 0}, {"a", 1, 10}, {"a", 1, 20}}, func(s *old) { s.List = append(s.List[1:], s.List[0]) },
+			lines{{"a", 1, 10}, {"a", 1, 20}, {"b", 1, 0}}, nil},
+		"rename":                       {lines{{"a", 1, 10}, {"b", 250, 20}}, func(s *old) { s.List[1].Name = "x" }, lines{{"a", 1, 10}, {"x", 250, 20}}, nil},
+		"change and move the only one": {lines{{"a", 1, 10}}, func(s *old) { s.List, s.Done = nil, []line{{"a", 0}} }, nil, lines{{"a", 0, 10}}},
+		"rename or replace":            {first: lines{{"a", 1, 10}}, change: func(s *old) { s.List[0] = line{"x", 1} }},
+		"rename or replace, with nothing to lose": {lines{{"a", 1, 0}}, func(s *old) { s.List[0] = line{"x", 1} }, lines{{"x", 1, 0}}, nil},
+		"a history of one kind": {lines{{"a", 100, 10}, {"a", 170, 20}}, func(s *old) { s.List = append(s.List[1:], line{"a", 200}) },
+			lines{{"a", 170, 20}, {"a", 200, 0}}, nil},
+		"a queue or an increment": {first: lines{{"a", 1, 10}, {"a", 2, 20}}, change: func(s *old) { s.List[0].Qty++; s.List[1].Qty++ }},
+		"change and move to another list": {lines{{"a", 1, 10}, {"b", 1, 20}}, func(s *old) { s.List, s.Done = s.List[1:], []line{{"a", 0}} },
+			lines{{"b", 1, 20}}, lines{{"a", 0, 10}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, refused := turn(t, c.first, c.change)
+			equal(t, refused, c.lines == nil && c.done == nil)
+			if refused {
+				c.lines = c.first
+			}
+			equal(t, got, listOf[taxedLine]{c.lines, c.done})
+		})
+	}
+}
+
+func TestAmbiguousChangesOfNamelessElements(t *testing.T) {
+	type point struct{ X, Y int }
+	type spot struct{ X, Y, Z int }
+	first := []spot{{5, 6, 1}, {70, 8, 2}}
+	for name, c := range map[string]struct {
+		list []point
+		want []spot // nil: it is refused
+	}{
+		"change one field":    {[]point{{5, 9}, {70, 8}}, []spot{{5, 9, 1}, {70, 8, 2}}},
+		"change and append":   {[]point{{5, 6}, {70, 9}, {2, 2}}, []spot{{5, 6, 1}, {70, 9, 2}, {2, 2, 0}}},
+		"pop and push":        {[]point{{70, 8}, {2, 2}}, []spot{{70, 8, 2}, {2, 2, 0}}},
+		"change all fields":   {list: []point{{2, 2}, {70, 8}}},
+		"change and move one": {list: []point{{70, 8}, {5, 9}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			got, refused := turn(t, first, func(s *listOf[point]) { s.List = c.list })
+			equal(t, refused, c.want == nil)
+			if refused {
+				c.want = first
+			}
+			equal(t, got.List, c.want)
+		})
+	}
+}
+
+func TestAcknowledgedChangesAreNotRefused(t *testing.T) {
+	d, s := stored(t, &listOf[taxedLine]{List: []taxedLine{{"a", 1, 10}, {"b", 1, 20}}}), &listOf[line]{}
+	tr := d.open(t, s)
+	var reported error
+	tr.lossy = func(err error) { reported = err }
+	s.List[0].Name = "x"
+	to := unlimited
+	to.Acknowledged = true
+	d.save(t, tr, to)
+	equal(t, errors.Is(reported, ErrAmbiguous), true)
+	equal(t, read[listOf[taxedLine]](t, d).List, []taxedLine{{"x", 1, 0}, {"b", 1, 20}})
+}
+
+// TestTurnsKeepUnknownFieldsOrAreRefused applies the same steps to an old build's list and to a model that has all
+// fields. Quantities collide often. With distinct names no turn may be refused; with few names, turns have one step.
+func TestTurnsKeepUnknownFieldsOrAreRefused(t *testing.T) {
+	refusals := 0
+	for seed := range 20 * *seeds {
+		g, distinct := newGenerator(seed), seed%2 == 0
+		fresh := func(tax int) taxedLine {
+			g.names++
+			if distinct {
+				return taxedLine{fmt.Sprint(g.names), 1 + g.IntN(3), tax}
+			}
+			return taxedLine{pick(g, []string{"a", "b"}), 1 + g.IntN(3), tax}
+		}
+		var first []taxedLine
+		for i := range 4 + g.IntN(4) {
+			first = append(first, fresh(i*g.IntN(3)))
+		}
+		model, steps := slices.Clone(first), 1
+		if distinct {
+			steps += g.IntN(3)
+		}
+		added, removed := false, false
+		for range steps {
+			switch i := g.IntN(len(model)); g.IntN(5) {
+			case 0:
+				model[i].Qty++
+			case 1:
+				model, added = append(model, fresh(0)), true
+			case 2:
+				model, removed = slices.Delete(model, i, i+1), true
+			case 3:
+				slices.SortStableFunc(model, func(a, b taxedLine) int { return a.Qty - b.Qty })
+			case 4:
+				model = slices.DeleteFunc(model, func(l taxedLine) bool { return l != model[0] && l.Qty == 3 && !distinct })
+			}
+		}
+		got, refused := turn(t, first, func(s *listOf[line]) {
+			s.List = nil
+			for _, l := range model {
+				s.List = append(s.List, line{l.Name, l.Qty})
+			}
+		})
+		if refused && distinct && !(added && removed) { // a replacement in the same place may look like a new name
+			t.Fatalf("seed %d: refused %v after %v", seed, model, first)
+		}
+		if refused {
+			refusals++
+			model = first
+		}
+		if !slices.Equal(got.List, model) {
+			t.Fatalf("seed %d: after %v\ngot  %v\nwant %v", seed, first, got.List, model)
+		}
+	}
+	if refusals == 0 || refusals > 2**seeds {
+		t.Errorf("%d of %d turns were refused", refusals, 20**seeds)
+	}
 }

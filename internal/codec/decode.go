@@ -21,6 +21,7 @@ type decoder struct {
 	audit *differences // nil unless it reads a message
 
 	missing bool     // the input lacked a field
+	drops   bool     // it had one that is dropped
 	gaps    []Gap    // without duplicates
 	hidden  []*field // the hidden fields that the input had
 }
@@ -345,6 +346,7 @@ func (d *decoder) unknown(p *plan, k *kept, key []byte) (*kept, error) {
 	case d.inKey: // keys that differ only in it would overwrite each other
 		return nil, errors.New("the stored key has the unknown field " + stringOf(key))
 	case d.rules.drops(p, stringOf(key)):
+		d.drops = true
 		return k, nil
 	case k == nil:
 		k = &kept{}

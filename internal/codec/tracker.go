@@ -53,6 +53,7 @@ func (t *Type) New(ptr reflect.Value, rules *Rules, lossy func(error)) *Tracker 
 // Loaded describes stored data.
 type Loaded struct {
 	Differs bool // it lacks a field of this build, or convert has changed the state
+	Drops   bool // it has a field that this build drops
 	Gaps    []Gap
 }
 
@@ -69,7 +70,7 @@ func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) 
 		return Loaded{}, err
 	}
 	t.absent = slices.DeleteFunc(t.absent, func(f *field) bool { return slices.Contains(d.hidden, f) }) // once saved, always
-	loaded := Loaded{d.missing, d.gaps}
+	loaded := Loaded{d.missing, d.drops, d.gaps}
 	if convert == nil {
 		return loaded, nil
 	}
@@ -87,7 +88,9 @@ func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) 
 	var c carrier
 	root := c.root()
 	c.pair(node{t.typ.plan, before, t.kept}, node{t.typ.plan, after, nil}, root, stateKey)
-	c.finish()
+	if err := t.tolerate(c.finish(), true); err != nil {
+		return Loaded{}, err
+	}
 	t.kept, loaded.Differs = root.child(stateKey), loaded.Differs || !bytes.Equal(before, after)
 	return loaded, nil
 }
@@ -112,7 +115,10 @@ func (t *Tracker) Begin() (err error) {
 	if err != nil {
 		return err
 	}
-	t.kept = t.carry(t.known, t.tables) // for the elements that Restore has set
+	t.kept, err = t.carry(t.known, t.tables, true) // for the elements that Restore has set
+	if err != nil {
+		return err
+	}
 	for _, table := range t.tables {
 		if table != nil {
 			for key := range table.undo {

@@ -20,6 +20,8 @@ type Target struct {
 	Limit int
 	// RowSize returns how much of a commit a row takes. It may be nil for a state without tables.
 	RowSize func(Row) int
+	// Acknowledged says that the changes cannot be refused any more. ErrAmbiguous then goes to the tracker's lossy.
+	Acknowledged bool
 }
 
 // Capture is a state as it is stored.
@@ -39,7 +41,10 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 	if err != nil {
 		return c, false, err
 	}
-	k := t.carry(known, tables)
+	k, err := t.carry(known, tables, to.Acknowledged)
+	if err != nil {
+		return c, false, err
+	}
 	changed = t.differs(known)
 	if changed || force {
 		c, err = t.store(k.splice([]byte(magic), known), k, tables, to)
@@ -124,9 +129,9 @@ func (t *Table) settle() bool {
 }
 
 // carry returns the unknown fields for known, and adds theirs to the elements that have been set.
-func (t *Tracker) carry(known []byte, tables []*Table) *kept {
+func (t *Tracker) carry(known []byte, tables []*Table, tolerant bool) (*kept, error) {
 	if t.kept == nil && !slices.ContainsFunc(slices.Concat(tables, t.tables), func(t *Table) bool { return t != nil && t.foreign }) {
-		return nil
+		return nil, nil
 	}
 	type element struct {
 		table *Table
@@ -166,13 +171,24 @@ func (t *Tracker) carry(known []byte, tables []*Table) *kept {
 			set = append(set, element{table, key})
 		}
 	}
-	c.finish()
+	if err := t.tolerate(c.finish(), tolerant); err != nil {
+		return nil, err
+	}
 	for i, e := range set {
 		if k := root.child(strconv.Itoa(i)); k != nil {
 			e.table.elements[e.key], e.table.foreign = k.splice(nil, e.table.elements[e.key]), true
 		}
 	}
-	return root.child(stateKey)
+	return root.child(stateKey), nil
+}
+
+// tolerate returns the error of a carrier, or reports it to lossy if that is possible and tolerant is set.
+func (t *Tracker) tolerate(err error, tolerant bool) error {
+	if err == nil || !tolerant || t.lossy == nil {
+		return err
+	}
+	t.lossy(err)
+	return nil
 }
 
 // split separates the known and the unknown fields of an element, which may be nil.
