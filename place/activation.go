@@ -110,7 +110,7 @@ const (
 	stopped
 )
 
-// purpose is why an entity is activated. Those from forDelete on carry out a deletion.
+// purpose is why an entity is activated. Those from forDelete on carry out a deletion, or a request like it.
 type purpose uint8
 
 const (
@@ -119,7 +119,11 @@ const (
 	forDelete           // starts no process
 	forReplace          // likewise
 	forPrune            // runs the constructor to compare its state with the stored one
+	forDefaults         // runs the constructor only if the record lacks fields: see read_defaults.go
 )
+
+// onlyConstructs reports whether the process stops when its constructor has returned.
+func (p purpose) onlyConstructs() bool { return p == forPrune || p == forDefaults }
 
 const (
 	replyGrace = time.Second      // how long a stop waits for deferred replies
@@ -243,7 +247,7 @@ func (a *activation) Ready(state any) error {
 	if err := a.End(turn.Outcome{}); err != nil {
 		hooks.Interrupt(a.self, err)
 	}
-	if a.purpose == forPrune {
+	if a.purpose.onlyConstructs() {
 		a.stop(time.Time{})
 	}
 	return nil
@@ -408,7 +412,7 @@ func (a *activation) keep(list []banyan.Leftover) {
 	defer a.mu.Unlock()
 	for _, l := range list {
 		_, own := l.Note.(ofProcess)
-		ends := !l.Due.IsZero() && a.key == "" || hooks.FromTimer(l) && (a.erased || a.purpose == forPrune)
+		ends := !l.Due.IsZero() && a.key == "" || hooks.FromTimer(l) && (a.erased || a.purpose.onlyConstructs())
 		if !own && !ends {
 			a.left = append(a.left, l)
 		}

@@ -90,7 +90,16 @@ func (a *activation) restore(state any) error {
 			return nil
 		}
 	}
-	a.dirty = a.d.saving != transactional && (differs || !stored.Exists && !saved.empty() && !a.machine.isUnentered())
+	replaced, err := a.commitDefaults()
+	if err != nil {
+		return fail(err)
+	}
+	if a.purpose == forDefaults { // a read must not set the constructor's reminders, or cancel its work
+		a.work().takeChanges()
+		a.frozen, a.readOnly, a.reminders = true, true, nil
+		return nil
+	}
+	a.dirty = a.d.saving != transactional && (differs && !replaced || !stored.Exists && !saved.empty() && !a.machine.isUnentered())
 	a.readOnly = true // the constructor's turn ends without a second snapshot
 	if len(stored.Reminders) > 0 || a.reminders != nil {
 		a.reminderSet().restore(stored.Reminders)
@@ -110,6 +119,9 @@ func (a *activation) awaitsWork(r store.Record) bool {
 func unsavable(err error) error {
 	if errors.Is(err, codec.ErrUnregistered) { // the program is wrong, and not this value
 		err = fmt.Errorf("%w: %w", banyan.ErrNotRegistered, err)
+	}
+	if errors.Is(err, codec.ErrAmbiguous) {
+		err = Temporary(otherBuildError{err})
 	}
 	return codecError{fmt.Errorf("its state cannot be saved: %w", err)}
 }
@@ -342,7 +354,7 @@ func (a *activation) complete() error {
 
 // target describes the store for the state of the open turn.
 func (a *activation) target() codec.Target {
-	to := codec.Target{Limit: math.MaxInt, RowSize: a.entry.ElementSize}
+	to := codec.Target{Limit: math.MaxInt, RowSize: a.entry.ElementSize, Acknowledged: a.d.saving.lazy()}
 	if len(a.d.stores) == 0 {
 		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders.all()) - a.work().itemsSize - a.record.Calls.Size() -
 			len(a.d.indexes)*store.IndexEntrySize

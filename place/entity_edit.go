@@ -63,7 +63,7 @@ type Scheduled struct {
 }
 
 // Get returns the committed state of an entity as JSON, together with its reminders and its pending posts and jobs.
-// It does not start the entity. If nothing is stored for the key, the result has an empty Version.
+// It starts the entity only if [Kind.Peek] would. If nothing is stored for the key, the result has an empty Version.
 //
 // The node of r must declare the kind, and the kind must be readable by [Kind.Peek].
 func (r Remote) Get(ctx context.Context, kind, key string) (StoredEntity, error) {
@@ -91,7 +91,7 @@ func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error)
 		if err := checkKey(m.Kind, m.Key); err != nil {
 			return e, err
 		}
-		r, elements, err := l.record(ctx, m.Key)
+		r, elements, err := l.recordForOperator(ctx, m.Key)
 		if err != nil {
 			return e, err
 		}
@@ -144,7 +144,7 @@ func (l *localKind) show(ctx context.Context, r store.Record, elements []store.E
 		e.Version, e.Problem = versionOf(e.JSON), err.Error()
 		return e, nil
 	}
-	e.Version, e.Problem = versionOf(e.JSON), state.inexact()
+	e.Version, e.Problem = versionOf(e.JSON), state.inexact(l.lacksDefaults(r))
 	return e, &state
 }
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -38,6 +39,12 @@ type localKind struct {
 	absent      absentReads
 	errors      errorLog
 
+	// checked names this build's fields among the indexes of a record or shard that needs no defaults for them. It is ""
+	// if the kind has no readers that could miss one.
+	checked       string
+	defaultsSlots chan struct{} // see defaultsWorkers
+	sampleDelay   time.Duration // that failed samples have added to Start
+
 	coverages coverageReads
 
 	// Keys for which kind:key is also the name of another declared process: whole keys, and prefixes of keys.
@@ -64,6 +71,7 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	}
 	l := &localKind{logs: p.logsOf(d), p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	l.errors = &lastErrors{}
+	l.checked, l.defaultsSlots = l.checkedID(), make(chan struct{}, defaultsWorkers)
 	swap, err := p.shardSwap(ctx, d)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,8 +26,8 @@ func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
 // moment during the call, and entities keep handling messages meanwhile. The kind must be readable by [Kind.Peek].
 //
 // The output has one JSON object per line, in no particular order, with the members "key" and "state". The state
-// has the same form as in [Remote.Get]. If another build stored a state with different fields, its line begins with
-// a member "warning". If Export returns an error, the output is incomplete.
+// has the same form as in [Remote.Get]. If a state has fields that this build does not know, or lacks some and its
+// entity cannot start, its line begins with a member "warning". If Export returns an error, the output is incomplete.
 //
 // The database retains old versions of rows until Export returns. Export may fail if a write to w blocks for 10
 // seconds.
@@ -45,14 +46,15 @@ func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
 func (l *localKind) export(ctx context.Context, w io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
 	defer cancel()
-	r := l.startExport(ctx)
+	r := l.startExport(ctx, func() {})
 	defer r.Close()
 	_, err := io.Copy(w, r)
 	return err
 }
 
-// startExport writes to a pipe until that is closed, ctx is done or the node stops.
-func (l *localKind) startExport(ctx context.Context) *io.PipeReader {
+// startExport writes to a pipe until that is closed, ctx is done or the node stops. It calls prepared before the
+// first write.
+func (l *localKind) startExport(ctx context.Context, prepared func()) *io.PipeReader {
 	r, w := io.Pipe()
 	go func() { // exits with the pipe; the database waits for it
 		defer context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })()
@@ -60,15 +62,52 @@ func (l *localKind) startExport(ctx context.Context) *io.PipeReader {
 		var err error
 		defer func() { w.CloseWithError(err) }()
 		defer guard.Catch(&err, "the export")
-		err = l.writeExport(ctx, w)
+		err = l.prepareExport(ctx)
+		prepared()
+		if err == nil {
+			err = l.writeExport(ctx, w)
+		}
 	}()
 	return r
 }
 
-func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
-	if err := l.kind.d.checkReadable(); err != nil {
+// prepareExport has the defaults of all entities committed, which cannot be added to a snapshot afterwards.
+func (l *localKind) prepareExport(ctx context.Context) error {
+	if err := l.kind.d.checkReadable(); err != nil || l.checked == "" {
 		return err
 	}
+	for after := ""; ; {
+		page, err := l.list(ctx, keysPage(after))
+		if err != nil || len(page.Rows) == 0 {
+			return err
+		}
+		var keys, lacking []string
+		for _, row := range page.Rows {
+			keys = append(keys, row.Name)
+		}
+		for batch := range slices.Chunk(keys, peekBatch) {
+			records, err := l.space.PeekAll(ctx, batch, l.partOf, false)
+			if err != nil {
+				return err
+			}
+			for _, s := range records {
+				if l.lacksDefaults(s.Record) {
+					lacking = append(lacking, s.Key)
+				}
+			}
+		}
+		_ = l.requestAllDefaults(ctx, lacking) // the line of an entity that cannot start gets a warning
+		after = keys[len(keys)-1]
+	}
+}
+
+func keysPage(after string) store.Query {
+	q := keysQuery("", after)
+	q.Limit = store.MaxPage
+	return q
+}
+
+func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	var line bytes.Buffer
 	err := l.space.Snapshot(ctx, func(s store.Stored) error {
@@ -88,7 +127,7 @@ func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 		key, _ := json.Marshal(s.Key) // a string cannot fail
 		line.Reset()
 		line.WriteByte('{')
-		if warning := state.inexact(); warning != "" {
+		if warning := state.inexact(l.lacksDefaults(s.Record)); warning != "" {
 			fmt.Fprintf(&line, `"warning":%q,`, warning)
 		}
 		fmt.Fprintf(&line, `"key":%s,"state":`, key)
@@ -158,7 +197,21 @@ type exports struct {
 
 type export struct {
 	*io.PipeReader
-	idle *time.Timer
+	idle     *time.Timer
+	cancel   context.CancelFunc
+	prepared chan struct{} // closed when the first piece can be read
+}
+
+// awaitPrepared returns in time for the caller to ask again, and reports whether the export can be read.
+func (e *export) awaitPrepared(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, exportIdle/3)
+	defer cancel()
+	select {
+	case <-e.prepared:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }
 
 const (
@@ -168,11 +221,14 @@ const (
 )
 
 func (m exportQuery) Call(s *remoteServer, self *banyan.Self) (exportPiece, error) {
-	return answerFor(s, self, m.Kind, func(_ context.Context, l *localKind) (exportPiece, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (exportPiece, error) {
 		all := &s.p.exports
 		id, e, err := all.get(l, m.ID)
 		if err != nil {
 			return exportPiece{}, err
+		}
+		if !m.Stop && !e.awaitPrepared(ctx) {
+			return exportPiece{ID: id}, nil
 		}
 		var data []byte
 		if !m.Stop {
@@ -202,8 +258,11 @@ func (all *exports) get(l *localKind, id uint64) (uint64, *export, error) {
 		all.open = map[uint64]*export{}
 	}
 	id = rand.Uint64()>>1 + 1
-	all.open[id] = &export{l.startExport(l.p.office.context), time.AfterFunc(exportIdle, func() { all.close(id) })}
-	return id, all.open[id], nil
+	ctx, cancel := context.WithCancel(l.p.office.context)
+	e := &export{idle: time.AfterFunc(exportIdle, func() { all.close(id) }), cancel: cancel, prepared: make(chan struct{})}
+	e.PipeReader = l.startExport(ctx, func() { close(e.prepared) })
+	all.open[id] = e
+	return id, e, nil
 }
 
 func (all *exports) close(id uint64) {
@@ -212,6 +271,7 @@ func (all *exports) close(id uint64) {
 	if e := all.open[id]; e != nil {
 		e.idle.Stop()
 		e.Close()
+		e.cancel()
 		delete(all.open, id)
 	}
 }

@@ -124,7 +124,7 @@ func (f *format) open(state any, wait blocking) (savedState, error) {
 	}
 	restorer, _ := state.(Restorer)
 	judge := func(gaps []codec.Gap, legacy bool) error { return f.judgeGaps(s, gaps, legacy, wait) }
-	return &fieldState{s.typ.New(v, s.rules, lossy), restorer, judge}, nil
+	return &fieldState{Tracker: s.typ.New(v, s.rules, lossy), restorer: restorer, judge: judge}, nil
 }
 
 func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {

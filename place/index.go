@@ -257,6 +257,9 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 	if a.kind == nil || !r.Exists || r.Evaluated(a.kind.indexes) {
 		return nil
 	}
+	if a.kind.lacksDefaults(r) { // the entries are committed with those
+		return nil
+	}
 	stored, err := expand(r, st.elements)
 	var decoded decodedState
 	if err == nil {
@@ -266,16 +269,12 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 		r.Index, err = a.kind.indexEntries(decoded.value)
 	}
 	if err != nil {
-		logqueue.Of(a.tenure.p.node).Error("entity cannot be indexed", "name", a.name, "error", err,
-			"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
+		a.reportUnindexed(err)
 		return nil
 	}
-	// The data stays the same, so its values in the unique indexes of other builds do too. Those keep their claims,
-	// because those builds may still run.
-	for _, x := range a.record.Index {
-		if x.Unique() && a.d.indexByID(x.Index) == nil {
-			r.Index = append(r.Index, x)
-		}
+	r.Index = append(r.Index, a.foreignValues()...)
+	if a.record.Evaluated([]string{a.kind.checked}) {
+		r.Index = append(r.Index, store.IndexEntry{Index: a.kind.checked})
 	}
 	defer a.settleClaims()
 	err = a.claimValues(ctx, a.record.Index, r.Index, true)
@@ -288,15 +287,51 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 	return nil
 }
 
+func (a *activation) reportUnindexed(err error) {
+	logqueue.Of(a.tenure.p.node).Error("entity cannot be indexed", "name", a.name, "error", err,
+		"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
+}
+
+// foreignValues returns the record's values in the unique indexes of other builds. A commit that changes no stored
+// field keeps their claims, because those builds may still run.
+func (a *activation) foreignValues() (list []store.IndexEntry) {
+	for _, x := range a.record.Index {
+		if x.Unique() && a.d.indexByID(x.Index) == nil {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
 const (
 	firstBackfillPause = 50 * time.Millisecond
 	lastBackfillPause  = time.Minute
 )
 
-// backfill loads the records that lack entries of the kind's indexes, until none does.
+// backfill loads the records that lack entries of the kind's indexes, until none does. It also has missing defaults
+// committed, because no sample can show whether an index that is complete depends on them.
 func (w *wakeups) backfill(ctx context.Context) error {
+	l := w.s.local
+	lacking := false // a record of the current page lacks defaults
+	outdated := func(r store.Record) bool {
+		lacks := l.lacksDefaults(r)
+		lacking = lacking || lacks
+		return lacks || !r.Evaluated(l.indexes)
+	}
+	load := func(keys []string) {
+		if !lacking {
+			w.wake(ctx, keys)
+			return
+		}
+		lacking = false
+		for batch := range slices.Chunk(keys, defaultsWorkers) {
+			if w.s.p.pressure.WakeUps.Wait(ctx.Done()) {
+				_ = l.requestAllDefaults(ctx, batch) // the shard logs it, and the next pass tries again
+			}
+		}
+	}
 	for pass := 1; ; pass++ {
-		missing, err := w.s.tenure.store.Backfill(ctx, func(keys []string) { w.wake(ctx, keys) })
+		missing, err := w.s.tenure.store.Backfill(ctx, outdated, load)
 		if missing == 0 && err == nil || !pace.Sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {
 			return nil
 		}

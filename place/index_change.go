@@ -71,7 +71,11 @@ func (l *localKind) chooseGenerations(ctx context.Context) error {
 		l.indexes[i] = l.storedIndex(id)
 	}
 	slices.Sort(l.indexes)
-	l.space.SetIndexes(l.indexes)
+	maintained := slices.Clone(l.indexes)
+	if len(maintained) > 0 && l.checked != "" { // a shard is scanned once for each set of fields: see backfill
+		maintained = append(maintained, l.checked)
+	}
+	l.space.SetIndexes(maintained)
 	return nil
 }
 
@@ -89,21 +93,25 @@ func (l *localKind) generationOf(ctx context.Context, x *index) (int, error) {
 		}
 		newest = max(newest, recordedGeneration(s.Data))
 	}
-	found, err := l.compareGenerations(ctx, x, newest)
+	var found verdicts
+	err = l.retrySample(ctx, func(ctx context.Context) (err error) {
+		found, err = l.compareGenerations(ctx, x, newest)
+		return err
+	})
 	generation := found.choice()
-	// A node must start while a part of the database is unavailable. A rebuild would fail queries on all nodes, so only
-	// a difference that was seen causes one. The next start compares again.
-	if err != nil && generation <= newest {
+	// A node must start while a part of the database is unavailable, and only a rebuild is right for any function.
+	sampled := err == nil
+	if !sampled {
 		logqueue.Of(l.p.node).Warn("index was not compared with the stored states", "name", l.kind.d.name,
-			"index", x.name, "error", err)
-		return generation, nil
+			"index", x.name, "error", err, "outcome", "it is rebuilt")
+		generation = newest + 1
 	}
 	recorded, err := l.p.store.RecordOnce(ctx, key, id, binary.AppendUvarint(nil, uint64(generation)))
 	if err != nil {
 		return 0, err
 	}
 	generation = recordedGeneration(recorded) // another node of this build may have been faster
-	if generation > newest {
+	if generation > newest && sampled {
 		logqueue.Of(l.p.node).Info("index is rebuilt for a new function", "name", l.kind.d.name, "index", x.name)
 	}
 	return generation, nil
@@ -143,8 +151,6 @@ func (v verdicts) choice() int {
 // compareGenerations runs the function of x on the first keys, and on the first that a complete generation lists. The
 // latter reveal a change in an index of few entities.
 func (l *localKind) compareGenerations(ctx context.Context, x *index, newest int) (verdicts, error) {
-	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
-	defer cancel()
 	found := make(verdicts, newest+1)
 	visit := func(s store.Stored) {
 		own, ok := l.evaluateStored(ctx, x, s)

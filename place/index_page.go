@@ -158,7 +158,7 @@ func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 
 func (p *PageIndex[S]) apply(d *declaration) { p.x.addTo(d) }
 
-// Page returns up to limit entities in index order, and the cursor of the next page. It does not start any entity.
+// Page returns up to limit entities in index order, and the cursor of the next page. It reads as [Kind.Peek] does.
 // Pass "" as the cursor for the first page, and the previous call's next for each later one. next is "" after the
 // last page.
 //
@@ -272,7 +272,7 @@ func (l *localKind) loadRows(ctx context.Context, m rowsQuery, found []store.Pos
 		for _, p := range found[done:min(done+peekBatch, want)] {
 			keys = append(keys, p.Sub)
 		}
-		list, err := l.space.PeekAll(ctx, keys, l.partOf, true)
+		list, err := l.peekAll(ctx, keys)
 		for i := 0; i < len(list) && err == nil && size < maxPageSize; i, done = i+1, done+1 {
 			r, listed := list[i].Record, store.IndexEntry{Index: l.storedIndex(m.Index), Listed: true, Value: found[done].Name}
 			err = list[i].Err

@@ -20,11 +20,11 @@ import (
 )
 
 // Peek returns the committed state of the entity with the given key. found is false if no state is stored. Peek
-// does not start the entity or write anything, and sees every turn that was acknowledged before the call. Work that
-// has peeked at an entity and then changed it gets the same state in its retries.
+// sees every turn that was acknowledged before the call. Work that has peeked at an entity and then changed it gets
+// the same state in its retries. The caller owns the returned state.
 //
-// The constructor is not called, so fields that are not stored have their zero values. The caller owns the
-// returned state.
+// Peek does not start the entity, unless an earlier build has stored it without some of this build's fields. Its
+// constructor then runs once, and the values that it gives those fields are stored. Fields that are not saved are zero.
 //
 // Like Keys, Count, Watch and indexes, Peek requires a kind that is stored in the database and whose state is a
 // pointer. Otherwise it returns an error that matches [errors.ErrUnsupported].
@@ -187,8 +187,6 @@ func expand(r store.Record, elements []store.Element) (storedState, error) {
 type decodedState struct {
 	value any
 	saved savedState
-	// partial says that the stored data lacks a field of this build, to which a constructor may give a value.
-	partial bool
 }
 
 // decodeState reads stored, if that exists, into a zero value. f is nil on a client, which does not know the history of
@@ -202,7 +200,7 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 		s.saved, err = f.open(s.value, func(op func(context.Context) error) error { return op(ctx) })
 	}
 	if err == nil && stored.Exists {
-		s.partial, err = s.saved.load(stored.Version, stored.Data)
+		_, err = s.saved.load(stored.Version, stored.Data)
 	}
 	if err != nil {
 		if _, restores := s.value.(Restorer); restores && strings.Contains(err.Error(), "panic") { // only a hint
@@ -227,7 +225,7 @@ func openWithoutHistory(d *declaration, state any) (savedState, error) {
 		return nil, err
 	}
 	restorer, _ := state.(Restorer)
-	return &fieldState{t.New(v, rules, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
+	return &fieldState{Tracker: t.New(v, rules, nil), restorer: restorer, judge: func([]codec.Gap, bool) error { return nil }}, nil
 }
 
 // record returns the stored record of a key, unless that has expired.
@@ -257,7 +255,7 @@ func (l *localKind) checkDeclared(index string) error {
 }
 
 func (l *localKind) peek(ctx context.Context, key string) (storedState, error) {
-	r, elements, err := l.record(ctx, key)
+	r, elements, err := l.recordWithDefaults(ctx, key)
 	if err != nil {
 		return storedState{}, err
 	}

@@ -320,6 +320,7 @@ func (s *shard) serve(e *entity) {
 		}
 		e.todo().left = e.todo().left[1:]
 	}
+	e.answerDefaults(nil) // its start has committed them
 	// A deletion runs in an activation of its own, which cannot start before this one has stopped.
 	if len(e.todo().deletions) > 0 && s.leaving == nil {
 		e.a.stop(time.Time{})
@@ -404,12 +405,15 @@ func (s *shard) start(e *entity, why purpose) {
 		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.start.refresh && a.record.Exists)) {
 			err = banyan.ErrNormal // nothing needs a process, so the constructor does not run
 		}
+		if err == nil && why == forDefaults && !s.local.lacksDefaults(*a.record) {
+			err = banyan.ErrNormal
+		}
 		if err == nil {
 			_, err = s.kind.d.spawn(s.p.node, a.spawnOptions(s.local.uniqueName(e.key), s.p.entityCrashes)...)
 		}
 		if err != nil {
 			a.Exit(err)
-		} else if why != forPrune {
+		} else if !why.onlyConstructs() {
 			s.do(func() { s.started(e, a) })
 		}
 		return nil
@@ -463,8 +467,11 @@ func (s *shard) stopped(e *entity) {
 	}
 	switch {
 	case a.reason == errStartAborted || !s.tenure.valid():
+	case a.purpose == forDefaults:
+		s.defaultsStopped(e, a)
 	case a.purpose >= forDelete:
 		s.deleted(e, a)
+		s.indexDefaults(a)
 	case !a.started && (a.reason != banyan.ErrNormal || !a.pid.IsZero()):
 		s.failedToStart(e, a.reason)
 	case !a.started:

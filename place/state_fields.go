@@ -43,6 +43,7 @@ var errNilState = errors.New("it is nil")
 type fieldState struct {
 	*codec.Tracker
 	restorer Restorer // may be nil
+	drops    bool     // the loaded data has a field that the next write discards
 	// judge decides about stored data that may have a field under another name. It is nil from begin on.
 	judge func(gaps []codec.Gap, legacy bool) error
 }
@@ -61,6 +62,7 @@ func (s *fieldState) load(version int, data []byte) (differs bool, err error) {
 	if err == nil && len(loaded.Gaps) > 0 {
 		err = s.judge(loaded.Gaps, codec.IsLegacy(data))
 	}
+	s.drops = loaded.Drops
 	return loaded.Differs, err
 }
 

@@ -41,12 +41,12 @@ func (s decodedState) toJSON(stored storedState) ([]byte, error) {
 	return t.ToJSON(v)
 }
 
-// inexact returns why toJSON does not show exactly the stored state, or "".
-func (s decodedState) inexact() string {
+// inexact returns why toJSON does not show exactly the stored state, or "". lacking is the result of lacksDefaults.
+func (s decodedState) inexact(lacking bool) string {
 	switch fields, ok := s.saved.(*fieldState); {
 	case ok && fields.HasUnknown():
 		return "it has fields that this build does not know; they are not shown, and setting the state keeps them"
-	case ok && s.partial:
+	case lacking:
 		return "an earlier build stored it; fields that it lacks are shown as zero, and not with the constructor's values"
 	}
 	return ""

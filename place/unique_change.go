@@ -13,8 +13,9 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"time"
 
-	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -28,6 +29,8 @@ import (
 const (
 	maxSampleKeys = 1024
 	maxSampleSize = 32 << 20
+	// sampleTime is how long the start of a node retries the samples of one kind.
+	sampleTime = 20 * time.Second
 	// executableHead is how much of the executable identifies it. The linker puts the build id there.
 	executableHead = 64 << 10
 )
@@ -63,7 +66,7 @@ func (x *index) functionID() []byte {
 
 // uniqueBuilds returns the functions of the kind's unique indexes for store.DB.RecordSchemas.
 func (l *localKind) uniqueBuilds(ctx context.Context) (builds []store.Build, _ error) {
-	changes := sync.OnceValue(func() map[*index]error { return l.changedFunctions(ctx) })
+	changes := sync.OnceValues(func() (map[*index]error, error) { return l.changedFunctions(ctx) })
 	for _, x := range l.kind.d.indexes {
 		if !x.unique() {
 			continue
@@ -74,29 +77,28 @@ func (l *localKind) uniqueBuilds(ctx context.Context) (builds []store.Build, _ e
 			return nil, err
 		}
 		var refusal error
-		switch {
-		case slices.ContainsFunc(earlier, func(s store.Schema) bool { return bytes.Equal(s.Data, id) }):
-		case changes()[x] == nil:
-		case len(earlier) == 0: // an earlier release recorded nothing, and may have run this very function
-			logqueue.Of(l.p.node).Error("unique index does not match the stored states", "name", l.kind.d.name, "error", changes()[x])
-		default:
-			refusal = fmt.Errorf("%q: %w", l.kind.d.name, changes()[x])
+		if !slices.ContainsFunc(earlier, func(s store.Schema) bool { return bytes.Equal(s.Data, id) }) {
+			changed, err := changes()
+			if err != nil {
+				return nil, fmt.Errorf("compare unique index %q with the stored states: %w; start this build again when the "+
+					"database is available, or start one that has run before", x.name, err)
+			}
+			if changed[x] != nil {
+				refusal = fmt.Errorf("%q: %w", l.kind.d.name, changed[x])
+			}
 		}
 		builds = append(builds, store.Build{Key: key, Schema: id, Admit: func([]store.Schema) error { return refusal }})
 	}
 	return builds, nil
 }
 
-// changedFunctions returns an error for each unique index whose function the sample shows to have changed. A node must
-// be able to start while a part of the database is unavailable, so a failed read only ends the sample.
-func (l *localKind) changedFunctions(ctx context.Context) map[*index]error {
-	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
-	defer cancel()
+// changedFunctions returns an error for each unique index whose function the sample shows to have changed.
+func (l *localKind) changedFunctions(ctx context.Context) (map[*index]error, error) {
 	changed := map[*index]error{}
-	if !l.admitState(ctx) {
-		return changed
+	if fits, err := l.admitState(ctx); !fits { // the build is refused for its type
+		return changed, err
 	}
-	err := l.sample(ctx, func(s store.Stored) {
+	visit := func(s store.Stored) {
 		stored, err := expand(s.Record, s.Elements)
 		if err != nil {
 			return
@@ -108,18 +110,29 @@ func (l *localKind) changedFunctions(ctx context.Context) map[*index]error {
 		if x := l.kind.d.changedFunction(state.value, s.Record); x != nil && changed[x] == nil {
 			changed[x] = fmt.Errorf("key %q: %w", s.Key, x.changedError())
 		}
-	})
-	if err != nil {
-		logqueue.Of(l.p.node).Warn("unique indexes were not compared with the stored states", "name", l.kind.d.name, "error", err)
 	}
-	return changed
+	return changed, l.retrySample(ctx, func(ctx context.Context) error { return l.sample(ctx, visit) })
+}
+
+// retrySample calls take until it succeeds, or the kind has used up its sampleTime. Only Start calls it.
+func (l *localKind) retrySample(ctx context.Context, take func(context.Context) error) error {
+	for {
+		began := time.Now()
+		attempt, cancel := context.WithTimeout(ctx, store.Timeout)
+		err := take(attempt)
+		cancel()
+		if err == nil || l.sampleDelay >= sampleTime || !pace.Sleep(ctx, pace.ScanRetry) {
+			return err
+		}
+		l.sampleDelay += time.Since(began)
+	}
 }
 
 // admitState prepares the format for decoding before the build is recorded. It reports whether the type fits.
-func (l *localKind) admitState(ctx context.Context) bool {
+func (l *localKind) admitState(ctx context.Context) (bool, error) {
 	build := l.format.state.build(l.format.name)
 	earlier, err := l.p.store.Schemas(ctx, build.Key)
-	return err == nil && build.Admit(earlier) == nil
+	return err == nil && build.Admit(earlier) == nil, err
 }
 
 // sample calls visit for the records of the first keys.

@@ -32,7 +32,7 @@ import (
 
 // Watch returns an iterator that yields the committed state of the entity with the given key, and then the latest
 // state after each change. It yields nil if no state is stored. A slow reader skips intermediate states. Watch
-// neither starts the entity nor keeps it running, and continues across moves and node failures.
+// does not keep the entity running, and continues across moves and node failures.
 //
 // The iteration continues until the caller stops it or an error is yielded. That happens when ctx is done, when a
 // state cannot be decoded, or when the database has been unavailable for ten seconds.

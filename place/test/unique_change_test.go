@@ -251,7 +251,7 @@ func TestChangedUniqueFunctionThatWasMissed(t *testing.T) {
 }
 
 // TestBackupHasUniqueFunctions restores a sample of the stored format, and finds the recorded function by the refusal
-// of another. Without a record, that would only be logged.
+// of another.
 func TestBackupHasUniqueFunctions(t *testing.T) {
 	mail := place.Unique("mail", exactMail)
 	exact := signups(mail)

@@ -23,7 +23,8 @@ func TestBackfillReadsAllPages(t *testing.T) {
 		backfill := func(want ...string) {
 			t.Helper()
 			var loaded []string
-			_, err := s.Backfill(t.Context(), func(keys []string) { loaded = append(loaded, keys...) })
+			outdated := func(r Record) bool { return !r.Evaluated(s.space.indexes) }
+			_, err := s.Backfill(t.Context(), outdated, func(keys []string) { loaded = append(loaded, keys...) })
 			must(t, err)
 			page, err := space.List(t.Context(), Query{Index: index})
 			must(t, err)
