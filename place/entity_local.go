@@ -39,7 +39,7 @@ type localKind struct {
 	absent      absentReads
 	errors      errorLog
 
-	// checked names this build's fields among the indexes of a record or shard that needs no defaults for them. It is ""
+	// checked names this build's fields in the indexes of a record or shard that needs no defaults for them. It is ""
 	// if the kind has no readers that could miss one.
 	checked       string
 	defaultsSlots chan struct{} // see defaultsWorkers

@@ -19,7 +19,7 @@ import (
 //  2. List elements correspond as listMatch says.
 //  3. A struct that has appeared takes the unknown fields of one of the same type that has disappeared, if their ids
 //     or all their known fields are equal: it was moved.
-//  4. So does one that has the label of an element that has left a list, if no other has that: it was moved and changed.
+//  4. So does one that has the label of an element that has left a list, if no other has it: it was moved and changed.
 //
 // If it is in doubt about an element whose unknown fields are not zero, it fails.
 type carrier struct {

@@ -20,7 +20,7 @@ type slowSample struct{ stalls, evaluated atomic.Int64 }
 func (f *slowSample) mail(s *signup) (string, bool) {
 	f.evaluated.Add(1)
 	if s.Mail == "100" && f.stalls.Add(-1) >= 0 {
-		time.Sleep(6 * time.Second)
+		time.Sleep(6 * time.Second) //lint:sleep the sample must time out; the clock is simulated
 	}
 	return lowerMail(s)
 }
