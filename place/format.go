@@ -124,7 +124,7 @@ func (f *format) open(state any, wait blocking) (savedState, error) {
 	}
 	restorer, _ := state.(Restorer)
 	judge := func(gaps []codec.Gap) error { return f.judgeGaps(s, gaps, wait) }
-	return &fieldState{tracker, restorer, judge}, nil
+	return &fieldState{Tracker: tracker, restorer: restorer, judge: judge}, nil
 }
 
 // track returns the tracker of a state that a constructor has returned.

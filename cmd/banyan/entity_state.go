@@ -20,7 +20,7 @@ func entityStateCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "state KIND/KEY", Short: "Print the stored state of an entity as JSON", Args: cobra.RangeArgs(1, 2),
 		Long: `State prints the committed state of an entity as JSON, in the form that "banyan entity set" reads. The version and
-any warning go to standard error. It does not start the entity. Kind and key may also be two arguments.
+any warning go to standard error. No handler runs. Kind and key may also be two arguments.
 
 -o json prints an object with kind, key, version, changed, state, reminders and outbox (up to 100 items), and with
 problem if there is a warning. -o name prints only the version. The exit code is 3 if nothing is stored for the key.`,
