@@ -277,25 +277,34 @@ func holdCast(ctx context.Context, from caller, g gate, o outgoing) error {
 			err = notRegistered("RegisterCast", rec)
 		}
 	}
-	var e envelope
-	if err == nil {
-		err = e.put(&rec.msg, o.message, o.owner)
-	}
 	var carried carry.Set
 	if err == nil {
 		carried, err = carriedBy(ctx, rec)
 	}
 	if err == nil {
-		ctx := carried.Into(releaseContext(ctx, from, g))
-		o.message = e.parcel()
-		o.owner = borrowed
-		o.intercepted = true
-		err = g.Cast(func() error { return o.cast(ctx) }, rec.server, int(e.size))
+		err = giveCast(carried.Into(releaseContext(ctx, from, g)), g, o)
 	}
 	if err != nil {
 		return o.undelivered("", err)
 	}
 	return nil
+}
+
+// giveCast lets a gate store a cast, or else gives it a copy to send with the context later.
+func giveCast(later context.Context, g gate, o outgoing) error {
+	if !o.isRef && !o.rec.foreign {
+		if stored, err := g.StoreCast(later, o.dest, o.value()); stored {
+			return err
+		}
+	}
+	var e envelope
+	if err := e.put(&o.rec.msg, o.message, o.owner); err != nil {
+		return err
+	}
+	o.message = e.parcel()
+	o.owner = borrowed
+	o.intercepted = true
+	return g.Cast(func() error { return o.cast(later) }, o.rec.server, int(e.size))
 }
 
 // holdSend is holdCast for Send, SendName and SendAlias.

@@ -67,12 +67,13 @@ type batch struct {
 
 // output is a held reply or cast.
 type output struct {
-	reply turn.Reply
-	cast  turn.Cast
-	to    reflect.Type // the state that the handler of cast takes, or nil
-	call  *stampedCall // that reply answers; nil if it has no stamp, or is a repeat
-	size  int
-	seq   uint64 // in queue: it leaves when this is durable
+	reply  turn.Reply
+	cast   turn.Cast
+	to     reflect.Type // the state that the handler of cast takes, or nil
+	stored *storedCast  // nil unless cast is the handoff of a post
+	call   *stampedCall // that reply answers; nil if it has no stamp, or is a repeat
+	size   int
+	seq    uint64 // in queue: it leaves when this is durable
 	// turn is the turn that handled the call of a reply; outside says that another goroutine gave the reply.
 	turn    uint64
 	outside bool
@@ -87,6 +88,7 @@ func (o output) fail(reason error) {
 	if o.reply != nil {
 		o.reply.Fail(reason)
 	}
+	o.stored.endHandoff()
 }
 
 // failBystander fails the reply of a turn that has completed. Its caller may resend it even if a later turn panicked.
@@ -157,6 +159,10 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 
 // Cast implements turn.Gate.
 func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
+	return a.holdCast(output{cast: c, to: to, size: size})
+}
+
+func (a *activation) holdCast(o output) error {
 	a.visiting.Store(false)
 	if a.standIn.giveUp() {
 		return errNeedsProcess
@@ -164,12 +170,12 @@ func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	work := a.work()
-	if n := len(a.pending); n >= maxTurnCasts || n > 0 && work.castsSize+size > maxTurnSize {
+	if n := len(a.pending); n >= maxTurnCasts || n > 0 && work.castsSize+o.size > maxTurnSize {
 		return fmt.Errorf("place: %s: one turn can hold %d casts or %d MiB until its commit; send the rest from a later turn: %w",
 			a.name, maxTurnCasts, maxTurnSize>>20, banyan.ErrMailboxFull)
 	}
-	a.pending = append(a.pending, output{cast: c, to: to, size: size})
-	work.castsSize += size
+	a.pending = append(a.pending, o)
+	work.castsSize += o.size
 	return nil
 }
 
@@ -212,6 +218,7 @@ func (a *activation) Flush() error {
 	}
 	a.called = true
 	a.work().castsSize = 0
+	a.work().forgetCasts()
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
 		release := early || o.cast != nil || o.outside && o.turn != a.turn
 		if release {
@@ -239,6 +246,7 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 	if next != nil && !next.Exists {
 		changes.Receipts = append(changes.Receipts, erasedCalls(a.staged.Calls, a.calls.callHorizon())...)
 	}
+	changes.Items = appendCasts(changes.Items, outputs, next == nil && !record.Exists)
 	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
 		var repeats []output
@@ -261,6 +269,7 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 	}
 	if next != nil && a.phase < flushing { // a killed process may still be running
 		a.stage(next, changes)
+		a.holdForHandoff(outputs)
 		if !ofTurn {
 			a.backoffs.skipStage()
 		}
@@ -484,7 +493,7 @@ func (a *activation) release(list []output) {
 		case o.reply != nil:
 			o.reply.Send()
 		default:
-			a.sendCast(o.cast)
+			a.sendCast(o)
 		}
 	}
 	a.mu.Lock()
@@ -494,17 +503,18 @@ func (a *activation) release(list []output) {
 }
 
 // sendCast may block. After the exit that is bounded, since the next activation waits.
-func (a *activation) sendCast(c turn.Cast) {
+func (a *activation) sendCast(o output) {
 	a.mu.Lock()
 	late := a.phase >= flushing && time.Since(a.exit.exited) > saveTime+stopTime
 	a.mu.Unlock()
 	var err error
 	if late {
 		err = fmt.Errorf("earlier casts blocked after the sender had stopped: %w", banyan.ErrTimeout)
-	} else if p := guard.Call(func() { err = c() }); p != nil {
+	} else if p := guard.Call(func() { err = o.cast() }); p != nil {
 		err = &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}
-	if err != nil {
+	o.stored.endHandoff()
+	if err != nil && o.stored == nil {
 		logqueue.Of(a.tenure.p.node).Warn("cast of a committed turn was not delivered", "name", a.name, "error", err)
 	}
 }

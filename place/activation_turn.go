@@ -229,7 +229,8 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 			releasePremises(a.tenure.p.life, c.premises.Load()) // a call that polls runs again although it has succeeded
 		}
 		_, refused := errors.AsType[refusedChange](err)
-		if refused && a.d.saving.gated() && (a.hasReplied() || a.machine.runsHeldPost() || a.cause.Load().isProbe()) {
+		resent := a.work().handedOff || a.machine.runsHeldPost()
+		if refused && a.d.saving.gated() && (a.hasReplied() || resent || a.cause.Load().isProbe()) {
 			err = a.rollBack(err)
 			a.answerProbe()
 		} else if err != nil {
@@ -372,7 +373,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	changed = a.dirty && a.turn > 1 && !a.work().staysDirty || a.machine.hasUnstoredEntry(&r)
 	appended := len(a.work().changes.Log) > 0
 	reminded := !sameReminders(a.reminders.all(), a.remindersBeforeTurn())
-	if a.joinOpening(changed || reminded) {
+	if a.joinOpening(changed || reminded || a.work().ownWork) {
 		changed, reminded = true, true
 	}
 	addsOwnWork := a.work().ownWork && !r.OwnWork

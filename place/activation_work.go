@@ -22,11 +22,14 @@ type turnWork struct {
 	ownWork   bool // an item among the changes needs the process to be stored
 	reserves  bool // it may have set commitState.reserved
 
+	storedCasts castVolume // among activation.pending
+
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder
 	turnID      string // "" until TurnID needs one
 	refused     error  // a post, job or reminder failed, so the turn must
 	atomic      bool   // it rolls back on an error, also with Saved
+	handedOff   bool   // it handles a handoff, whose post is sent again if it fails
 	absent      bool   // its message was not handled, because the entity does not exist
 	written     bool   // a handler that may write has returned, and a Behaviour may run further ones
 	restart     bool   // its handler panicked, so unsaved fields may be inconsistent
@@ -74,6 +77,7 @@ func (w *turnWork) takeChanges() store.Changes {
 	w.changes = store.Changes{}
 	w.itemsSize, w.due, w.numbered = 0, 0, 0
 	w.ownWork = false
+	w.storedCasts = castVolume{}
 	return changes
 }
 

@@ -275,6 +275,7 @@
 //
 // A cast waits until the process is assigned to a node, but not for its constructor. It is lost if that start
 // fails, or if it reaches another node between two starts. Use a call or a post for a message that must arrive.
+// The cast of a [Transactional] handler to a saved entity or singleton is not lost, because it is stored as a post.
 //
 // # Fence writes to external systems
 //

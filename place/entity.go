@@ -211,6 +211,9 @@ func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 // Try implements [banyan.Via]. [banyan.Call] and [banyan.Cast] use it to locate or start the entity for each
 // delivery attempt. Applications do not need to call it.
 func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
+	if err := awaitCasts(ctx, e.kind.d, e.key, a); err != nil {
+		return nil, err
+	}
 	return e.try(ctx, a, true)
 }
 

@@ -24,6 +24,8 @@ import (
 type journalEntry struct {
 	*nestedCall
 	begun bool // this run has committed the entry
+	// withCasts says that the effect is the casts of the open turn, which commit with the entry.
+	withCasts bool
 }
 
 var errOutcomeUnknown = fmt.Errorf("%w: an earlier attempt of the calling handler may have done this already, and the "+
@@ -63,7 +65,11 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 		j.renew(found)
 		return found.Outcome, nil
 	}
-	err = a.calls.awaitReceipt(intent...)
+	if j.withCasts {
+		err = a.commitCasts(intent...)
+	} else {
+		err = a.calls.awaitReceipt(intent...)
+	}
 	j.begun = err == nil
 	return nil, err
 }
@@ -235,6 +241,7 @@ func (l *callLedger) dropRepeatedCasts() error {
 		return err
 	}
 	entry := n.journal()
+	entry.withCasts = a.storesCasts()
 	t, err := n.ticket(a.self, "", entry)
 	if err != nil {
 		return err

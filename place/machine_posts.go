@@ -87,9 +87,7 @@ func (d delivery[S]) deliverTo(m *hostedMachine, state S, self *banyan.Self) (is
 	held := posts.byID[id]
 	switch {
 	case held == nil:
-		m.postponed = false
-		posts.copyCurrent = func() (banyan.Message, error) { return banyan.NewMessage[S](postCopy[S](d)) }
-		isNew, err = d.deliver(m.a, state, self)
+		isNew, err = d.deliverFirst(m, state, self)
 		if err != nil || !m.postponed {
 			return isNew, err
 		}
@@ -107,6 +105,31 @@ func (d delivery[S]) deliverTo(m *hostedMachine, state S, self *banyan.Self) (is
 		held.answerPostponed()
 	}
 	return false, nil
+}
+
+// deliverFirst runs the handler of a post that the machine does not hold.
+func (d delivery[S]) deliverFirst(m *hostedMachine, state S, self *banyan.Self) (isNew bool, _ error) {
+	m.postponed = false
+	m.heldPosts().copyCurrent = func() (banyan.Message, error) { return banyan.NewMessage[S](postCopy[S](d)) }
+	return d.deliver(m.a, state, self)
+}
+
+// handOffTo is deliverTo for a handoff. The outbox's first attempt renews the hold.
+func (d delivery[S]) handOffTo(m *hostedMachine, state S, self *banyan.Self) error {
+	_, err := d.deliverFirst(m, state, self)
+	if err == nil && m.postponed {
+		held := m.posts.add(d.Post.delivery())
+		held.end, held.hold = time.Now(), holdMargin
+	}
+	return err
+}
+
+// heldPost returns nil unless the machine has postponed a post. m may be nil.
+func (m *hostedMachine) heldPost(id store.Delivery) *heldPost {
+	if m == nil || m.posts == nil {
+		return nil
+	}
+	return m.posts.byID[id]
 }
 
 func (h *heldPosts) add(id store.Delivery) *heldPost {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -48,6 +49,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	}
 	if wait := c.p.clock.Until(p.RetryAt); p.RetryAt != 0 && r.Retries == 0 && wait > 0 { // an earlier holder has set it
 		if current, err := c.IsCurrent(p); current || err != nil {
+			r.Refused = p.Attempts > 0
 			return min(wait, pace.MaxSleep)
 		}
 	}
@@ -85,30 +87,15 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	var err error = otherBuildError{fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)}
 	deadline, hold := time.Now().Add(deliveryTime(r)), holdOf(r)
 	if to != nil {
-		r.Handled, err = to.deliver(ctx, p.Key, postCall{
-			Stream:    stream,
-			Seq:       p.Seq(),
-			Floor:     floor,
-			ID:        cmp.Or(p.Cause, p.ID),
-			Name:      p.Name,
-			Fields:    p.Fields,
-			Data:      p.Data,
-			Carried:   p.Carried,
-			Failures:  p.Attempts,
-			Reminder:  p.Reminder,
-			Deaths:    p.Deaths,
-			Own:       p.From == receiverName(p.To, p.Key),
-			IfExists:  p.IfExists,
-			Origin:    p.Origin,
-			Instance:  p.Instance,
-			Hold:      hold,
-			Awaits:    r.Awaits,
-			Session:   witness.Session,
-			Commit:    witness.Seq,
-			Timeout:   deliveryTime(r),
-			Failed:    p.Failed,
-			Inherited: p.Inherited && r.Retries == 0,
-		}, deliveryTime(r))
+		call := callOf(&p.Item, witness)
+		call.Stream = stream
+		call.Seq = p.Seq()
+		call.Floor = floor
+		call.Hold = hold
+		call.Awaits = r.Awaits
+		call.Timeout = deliveryTime(r)
+		call.Inherited = (p.Inherited || p.HandedOff()) && r.Retries == 0
+		r.Handled, err = to.deliver(ctx, p.Key, call, call.Timeout)
 		err = timeoutIfLate(err, deadline)
 	}
 	if err == nil {
@@ -220,10 +207,17 @@ func (c *courier) countCrash(p *queue.Parcel) time.Duration {
 	return d.Wait
 }
 
+// isFailover reports whether a post has not been delivered because its receiver is between two nodes, or busy.
+func isFailover(err error) bool {
+	passing := []error{ErrNowhere, banyan.ErrNoConnection, banyan.ErrTimeout, banyan.ErrMailboxFull, banyan.ErrShutdown}
+	return slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
+}
+
 // retryPost handles the error of an attempt, and returns as Deliver does.
 func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, stream string, err error) time.Duration {
 	_, fromRuntime := err.(*banyan.OpError)
 	unreached := errors.Is(err, banyan.ErrNotDelivered)
+	r.Refused = !fromRuntime || errors.Is(err, banyan.ErrNotUnderstood) || unreached && !isFailover(err)
 	again := func() time.Duration { // without counting an attempt
 		c.logRetry(p.Item, r.Retries, guard.ErrorText(err))
 		return retry.Jitter(backoff(r.Retries, retry.FirstPause, lastUnreachedRetry), p.ID, r.Retries)

@@ -45,6 +45,8 @@ import (
 // The receiver, and a sender that posts in a turn, must be Transactional or Saved, and must be stored in the
 // database. An encoded message can be up to 1 MiB. Post returns [ErrOutboxFull] if too many earlier posts and jobs
 // are still undelivered.
+//
+// In a Transactional handler, [banyan.Cast] to such a receiver is stored like a post.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	ctx = joinTurn(ctx)
 	if carry.Users.Load() == 0 {
@@ -292,7 +294,12 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 	if !ok {
 		return t, item, fmt.Errorf("the destination is a %T: use an entity or a singleton", to)
 	}
-	t, err = r.locate(ctx)
+	return newPostOf[S](ctx, r, reflect.ValueOf(m))
+}
+
+// newPostOf returns a post to a receiver whose state is an S.
+func newPostOf[S any](ctx context.Context, to receiver, m reflect.Value) (t target, item store.Item, err error) {
+	t, err = to.locate(ctx)
 	if err != nil {
 		return t, item, err
 	}
@@ -307,7 +314,7 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 			return t, item, err
 		}
 	}
-	item, err = newMessage[S](ctx, reflect.ValueOf(m))
+	item, err = newMessage[S](ctx, m)
 	shard := t.space.Address(t.part)
 	item.To = t.d.name
 	item.Key = t.key

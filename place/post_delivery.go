@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ type postCall struct {
 	Deaths   int  `etf:",omitempty"`
 	Own      bool `etf:",omitempty"` // the receiver is its sender
 	IfExists bool `etf:",omitempty"` // see store.Item
+	Cast     bool `etf:",omitempty"` // it was sent as a cast, which is what interceptors see
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
@@ -48,9 +50,31 @@ type postCall struct {
 	Session, Commit uint64        `etf:",omitempty"`
 	Timeout         time.Duration `etf:",omitempty"`
 	// Failed is the time of the last failure that the sender has recorded. Inherited says that the attempt is the first
-	// of a holder that may lack the result of the one before. See post_unanswered.go.
+	// of a holder that may lack the result of the one before, or of a handoff. See post_unanswered.go.
 	Failed    int64 `etf:",omitempty"`
 	Inherited bool  `etf:",omitempty"`
+}
+
+// callOf returns the part of a postCall that is the same for each way to send an item.
+func callOf(i *store.Item, witness external.Witness) postCall {
+	return postCall{
+		ID:       cmp.Or(i.Cause, i.ID),
+		Name:     i.Name,
+		Fields:   i.Fields,
+		Data:     i.Data,
+		Carried:  i.Carried,
+		Failures: i.Attempts,
+		Reminder: i.Reminder,
+		Deaths:   i.Deaths,
+		Own:      i.From == receiverName(i.To, i.Key),
+		IfExists: i.IfExists,
+		Cast:     i.Urgent && i.From != "",
+		Origin:   i.Origin,
+		Instance: i.Instance,
+		Session:  witness.Session,
+		Commit:   witness.Seq,
+		Failed:   i.Failed,
+	}
 }
 
 func (m postCall) delivery() store.Delivery { return store.Delivery{Stream: m.Stream, Seq: m.Seq} }
@@ -66,6 +90,7 @@ type deliverer func(ctx context.Context, key string, m postCall, timeout time.Du
 
 func delivererOf[S any](dest func(key string) banyan.Dest[S]) deliverer {
 	banyan.RegisterCall[delivery[S]]("%banyan_post")
+	banyan.RegisterCast[handoff[S]]("%banyan_handoff")
 	return func(ctx context.Context, key string, m postCall, timeout time.Duration) (bool, error) {
 		return banyan.Call(ctx, dest(key), delivery[S]{m}, banyan.Timeout(timeout))
 	}
@@ -119,11 +144,38 @@ func (m delivery[S]) deliver(a *activation, state S, self *banyan.Self) (isNew b
 		if carry.Users.Load() == 0 {
 			return a.machine.runStep(cast)
 		}
+		kind := "post"
+		if m.Post.Cast {
+			kind = "cast"
+		}
 		return a.machine.runStep(func() error {
-			return hooks.Handle(self, "post", reflect.ValueOf(note).Elem().Interface(), carry.Set(m.Post.Carried), cast)
+			return hooks.Handle(self, kind, reflect.ValueOf(note).Elem().Interface(), carry.Set(m.Post.Carried), cast)
 		})
 	}
 	return a.receive(m.Post, func() error { return a.calls.handleOnce(message, handle) })
+}
+
+// hasStaged reports whether a post has been handled by a turn that is not durable yet.
+func (a *activation) hasStaged(id store.Delivery) bool {
+	a.mu.Lock()
+	staged := slices.ContainsFunc(a.batches, func(b batch) bool { return slices.Contains(b.Delivered, id) })
+	a.mu.Unlock()
+	return staged || slices.Contains(a.work().changes.Delivered, id)
+}
+
+// hasCommitted reports whether the inbox has a post. Call hasStaged first, because a save may end in between.
+func (a *activation) hasCommitted(id store.Delivery, floor store.Seq) (bool, error) {
+	if a.tenure.store.IsNew(id, floor) {
+		return false, nil
+	}
+	var committed bool
+	if err := aside(a.self, func(ctx context.Context) (err error) {
+		committed, err = a.tenure.store.Delivered(ctx, id, floor)
+		return err
+	}); err != nil {
+		return false, err
+	}
+	return committed, nil
 }
 
 // receive runs the handler of a post, unless that has taken effect already.
@@ -132,24 +184,15 @@ func (a *activation) receive(m postCall, handle func() error) (isNew bool, err e
 	if err := a.asTarget().checkRows("a post"); err != nil {
 		return false, fmt.Errorf("%w: %w", errInbox, err)
 	}
-	a.mu.Lock()
-	staged := slices.ContainsFunc(a.batches, func(b batch) bool { return slices.Contains(b.Delivered, id) })
-	a.mu.Unlock()
-	if staged || slices.Contains(a.work().changes.Delivered, id) {
+	if a.hasStaged(id) {
 		return false, nil
 	}
-	if !a.tenure.store.IsNew(id, m.Floor) {
-		var committed bool
-		if err := aside(a.self, func(ctx context.Context) (err error) {
-			committed, err = a.tenure.store.Delivered(ctx, id, m.Floor)
-			return err
-		}); err != nil {
-			return false, fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
-		}
-		if committed {
-			a.createsNothing()
-			return false, nil
-		}
+	switch committed, err := a.hasCommitted(id, m.Floor); {
+	case err != nil:
+		return false, fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+	case committed:
+		a.createsNothing()
+		return false, nil
 	}
 	if err := a.tenure.unanswered.take(m); err != nil {
 		a.createsNothing()

@@ -88,6 +88,13 @@ func (u *unansweredPosts) entry(id store.Delivery) *unansweredPost {
 	return u.byID[id]
 }
 
+// has reports whether an attempt at a post has failed here lately.
+func (u *unansweredPosts) has(id store.Delivery) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.byID[id] != nil
+}
+
 // take returns and forgets the failure that the repeat of a post is to get, or returns nil.
 func (u *unansweredPosts) take(m postCall) error {
 	u.mu.Lock()

@@ -107,12 +107,19 @@ func (s *Single[S]) String() string { return s.d.name }
 // does or ctx is done. The reference does not follow the singleton to another node, so prefer to pass s itself to
 // [banyan.Call] and [banyan.Cast].
 func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
-	return refOf(s.Try(ctx, banyan.Attempt{}))
+	return refOf(s.try(ctx, banyan.Attempt{}))
 }
 
 // Try implements [banyan.Via]. [banyan.Call] and [banyan.Cast] call it to locate the singleton before each attempt
 // to deliver a message. Applications do not need to call it.
 func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
+	if err := awaitCasts(ctx, s.d, "", a); err != nil {
+		return nil, err
+	}
+	return s.try(ctx, a)
+}
+
+func (s *Single[S]) try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
 	slot, err := s.slot(ctx)
 	if err != nil {
 		if c := clientOf(banyan.NodeOf(ctx)); c != nil {

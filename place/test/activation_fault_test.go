@@ -107,8 +107,9 @@ func TestCastsToItselfBeyondMailbox(t *testing.T) {
 			_, callErr := banyan.Call(self, purses.Of("bob"), peek, banyan.Timeout(time.Minute))
 			return errors.Join(err, callErr)
 		}))
-		if got := s.must(purses.Of("ann"), peek).Cents; got < 499 {
-			t.Errorf("%d casts were handled, want all that the mailbox holds", got)
+		pass(10 * time.Second)
+		if got := s.must(purses.Of("ann"), peek).Cents; got != 501 {
+			t.Errorf("%d casts were handled, want 501", got)
 		}
 	}, purses, service.With(banyan.WithMailbox(banyan.Limits{Messages: 500})))
 }

@@ -31,15 +31,19 @@ func newWallet(context.Context, *banyan.Self) (*wallet, error) {
 
 var wallets = place.Entities("wallet", newWallet, place.Transactional())
 
-// naiveTransfer debits and then casts. A crash between the commit and the cast loses the money.
+// naiveTransfer debits and then casts to a process, which is not stored. A crash after the commit loses the money.
 type naiveTransfer struct {
 	To    string
 	Cents int
 }
 
 func (m naiveTransfer) Call(w *wallet, self *banyan.Self) (int, error) {
+	process, err := wallets.Of(m.To).Resolve(self)
+	if err != nil {
+		return 0, err
+	}
 	w.Cents -= m.Cents
-	return w.Cents, banyan.Cast(self, wallets.Of(m.To), credit{m.Cents})
+	return w.Cents, banyan.Cast(self, process, credit{m.Cents})
 }
 
 type credit struct{ Cents int }

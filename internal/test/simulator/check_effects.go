@@ -159,11 +159,24 @@ func (a *analysis) checkAnswer(e *effect) {
 }
 
 func (a *analysis) checkCast(e *effect) {
+	if isStoredCast(e) {
+		a.checkScheduled(e)
+		return
+	}
 	arrived := len(a.byToken[e.token]) > 0
 	// A deletion drops the casts that the entity has not handled.
 	if !arrived && !a.plan.volatile[e.to] && !a.mayBeAbsent(e) && a.calm(e.period.from, e.period.to+recovery) {
 		a.report(castLost, a.factsOf(e.token), "%v has not arrived", e)
 	}
+}
+
+// isStoredCast reports whether an effect is a cast that its turn stores as a post.
+func isStoredCast(e *effect) bool {
+	if e.op.Do != Cast || !e.bound {
+		return false
+	}
+	sender := traitsOf(e.by.process)
+	return sender.durable && sender.atomic && traitsOf(e.to).posts
 }
 
 // happened reports whether the work for a token has ended well.
@@ -240,7 +253,7 @@ func (a *analysis) outlivesSender(e *effect) bool {
 		if e.op.To != charge || !mayHaveFailed {
 			return false
 		}
-	case e.op.Do != Post || e.to != sender.process:
+	case e.op.Do != Post && e.op.Do != Cast || e.to != sender.process:
 		return false
 	}
 	if sender == nil || !traitsOf(sender.process).keyed {

@@ -42,6 +42,7 @@ func (c *Outbox) Load() error {
 			p.Inherited = true
 		} else {
 			c.route(p).inherited = true
+			c.route(p).missed = true
 		}
 		c.enqueue(p)
 	}
@@ -50,6 +51,7 @@ func (c *Outbox) Load() error {
 	}
 	c.left = nil
 	c.early = nil
+	c.routesChanged.Tell()
 	return nil
 }
 

@@ -89,6 +89,8 @@ type Outbox struct {
 	busy     int // attempts and commits under way
 	settled  pace.News
 
+	routesChanged pace.News // for waitUntil
+
 	inMemory volume // posts
 	// What counts toward maxPerSender: in memory, and in the backlog. The latter has only senders with many items.
 	bySender, spilled map[string]int
@@ -130,6 +132,7 @@ type Parcel struct {
 	// Inherited says that its next attempt is noted in its row first: a node may have died of the last.
 	Inherited bool
 	state     parcelState
+	handoff   handoffState
 	Since     time.Time
 	// Uncertain is when the last attempt at a post ended that may have taken effect; zero if there is none.
 	Uncertain time.Time
@@ -142,6 +145,15 @@ const (
 	parcelStaged parcelState = iota // or in doubt
 	parcelReady
 	parcelGone
+)
+
+// handoffState is that of the copy which the sender of a cast gives to its receiver: see casts.go.
+type handoffState uint8
+
+const (
+	noHandoff      handoffState = iota
+	handoffPending              // no attempt may begin
+	handoffSent
 )
 
 // An outbox is full at any of these. Only the first applies to jobs.
@@ -540,6 +552,7 @@ func (c *Outbox) Finish(ctx context.Context) {
 	c.phase = max(c.phase, phasePaused)
 	c.mu.Unlock()
 	c.pause()
+	c.routesChanged.Tell()
 	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()
 	for {
@@ -579,6 +592,7 @@ func (c *Outbox) Stop() {
 	c.cancel()
 	c.host.Waiters().forgetOutbox(c)
 	c.settled.Tell()
+	c.routesChanged.Tell()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, run := range c.runs {

@@ -6,13 +6,15 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/budget"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 const maxDeliveries = 128 // of one shard at a time
 
 type routeID struct {
 	from, to, key string
-	urgent        bool // such posts do not wait behind the others
+	urgent        bool      // such posts do not wait behind the others
+	alone         store.Seq // of an urgent post that is postponed, and has left its route
 }
 
 // postRoute is the posts of one sender to one receiver, in order.
@@ -25,6 +27,9 @@ type postRoute struct {
 	// inherited says that an earlier holder may have finished the first post, and attempted the next. The row of a
 	// finished post is removed later, so a node that dies of the next one leaves both.
 	inherited bool
+	// missed says that a post of an urgent route may not be in its receiver's mailbox. refused is Tries.Refused for any
+	// attempt at the first post.
+	missed, refused bool
 }
 
 // Tries counts the attempts at the first post of a route. The host updates it.
@@ -32,13 +37,15 @@ type Tries struct {
 	Retries, Timeouts int
 	// Handled says that the last attempt has taken effect, and was no repeat.
 	Handled bool
+	// Refused says that the post waits for something other than a failover, such as a handler that stops failing.
+	Refused bool
 	// Postponed says that the receiver keeps the post for later. Awaits, which the outbox sets, says that the next
 	// attempt may wait for that: it has a goroutine of its own, and does not count toward maxDeliveries.
 	Postponed, Awaits bool
 	Polls             bool // the next attempt must not wait
 }
 
-func routeOf(p *Parcel) routeID { return routeID{p.From, p.To, p.Key, p.Urgent} }
+func routeOf(p *Parcel) routeID { return routeID{from: p.From, to: p.To, key: p.Key, urgent: p.Urgent} }
 
 // route returns the route of a post. With mu held.
 func (c *Outbox) route(p *Parcel) *postRoute {
@@ -62,6 +69,10 @@ func (c *Outbox) schedule(r *postRoute) {
 	switch {
 	case len(r.parcels) == 0:
 		delete(c.routes, r.routeID)
+		if r.urgent {
+			c.routesChanged.Tell()
+		}
+	case r.parcels[0].handoff == handoffPending:
 	case r.parcels[0].state == parcelReady:
 		r.parcels[0].Inherited = r.parcels[0].Inherited || r.inherited && r.tries == Tries{}
 		r.active = true
@@ -113,6 +124,9 @@ func (c *Outbox) attempt(r *postRoute) {
 	p, floor := r.parcels[0], c.posts.Front().Value.(*Parcel).Seq()
 	c.mu.Unlock()
 	wait := c.host.Deliver(&r.tries, p, floor)
+	if wait > 0 && r.urgent {
+		c.noteSetback(r)
+	}
 	if wait > 0 {
 		c.resumeAfter(r, p, wait)
 	} else {
@@ -125,6 +139,7 @@ func (c *Outbox) resume(r *postRoute, finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if finished {
+		r.missed, r.refused = r.missed || r.tries.Handled, false
 		r.inherited = r.inherited && !r.tries.Handled
 		r.parcels[0], r.parcels, r.tries = nil, r.parcels[1:], Tries{}
 	}

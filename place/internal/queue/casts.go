@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// The cast of a turn is an urgent post, so the casts of one sender to one receiver have a route of their own. The
+// sender hands a copy to the receiver itself, and the first attempt follows that. Usually it finds the cast handled.
+
+const (
+	// HandoffLife is how long a receiver may handle such a copy.
+	HandoffLife = 2 * store.Timeout
+	// maxConfirmWait is how long a call waits for casts that seem to be in their receiver's mailbox. The receiver may
+	// be waiting for the caller, and only a call that has been sent can be found to close a cycle.
+	maxConfirmWait = time.Second
+)
+
+// HoldForHandoff delays the first attempt at a staged post until EndHandoff.
+func (c *Outbox) HoldForHandoff(p *Parcel) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.handoff = handoffPending
+}
+
+// Handoff is the position of a post for which HoldForHandoff has been called.
+type Handoff struct {
+	After store.Seq // the post that the receiver must have had first, or ""
+	Floor store.Seq // as for Host.Deliver
+}
+
+// BeginHandoff waits briefly for Load. It reports false if the earlier posts of the route are still unknown.
+func (c *Outbox) BeginHandoff(p *Parcel) (h Handoff, ok bool) {
+	loaded := func() bool { return c.loaded }
+	if c.waitUntil(c.ctx, time.Now().Add(maxConfirmWait), loaded) != nil {
+		return h, false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.state == parcelGone {
+		return h, false
+	}
+	parcels := c.route(p).parcels
+	at, _ := slices.BinarySearchFunc(parcels, p.Seq(), func(q *Parcel, s store.Seq) int { return cmp.Compare(q.Seq(), s) })
+	for _, earlier := range slices.Backward(parcels[:at]) {
+		if earlier.state != parcelGone {
+			h.After = earlier.Seq()
+			break
+		}
+	}
+	h.Floor = c.posts.Front().Value.(*Parcel).Seq()
+	return h, true
+}
+
+// EndHandoff lets the attempts at a post begin. sent says that a copy is on its way.
+func (c *Outbox) EndHandoff(p *Parcel, sent bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.handoff = noHandoff
+	if sent {
+		p.handoff = handoffSent
+		p.Uncertain = time.Now().Add(HandoffLife)
+	}
+	if !c.loaded || p.state == parcelGone {
+		return
+	}
+	r := c.route(p)
+	r.missed = r.missed || !sent
+	if p.state == parcelReady {
+		c.release(p)
+	}
+}
+
+// HandedOff reports whether the receiver has been sent a copy of the post. Only its attempt may call it.
+func (p *Parcel) HandedOff() bool { return p.handoff == handoffSent }
+
+// AwaitCasts returns when a call can no longer overtake the casts of its sender. It does not wait for a cast that the
+// receiver has refused, or for those behind it. A zero deadline is none.
+func (c *Outbox) AwaitCasts(ctx context.Context, from, to, key string, deadline time.Time) error {
+	id := routeID{from: from, to: to, key: key, urgent: true}
+	trusted := false // the receiver has had time to confirm them
+	mayCall := func() bool {
+		r := c.routes[id]
+		switch {
+		case c.phase != phaseRunning: // no attempt will be made
+			return true
+		case !c.loaded:
+			return false
+		case r == nil || r.refused:
+			return true
+		}
+		return trusted && !r.missed
+	}
+	soon := time.Now().Add(maxConfirmWait)
+	if deadline.IsZero() || soon.Before(deadline) {
+		if err := c.waitUntil(ctx, soon, mayCall); err != banyan.ErrTimeout {
+			return err
+		}
+		trusted = true
+	}
+	return c.waitUntil(ctx, deadline, mayCall)
+}
+
+// waitUntil waits for a condition on the routes, which it calls with mu held. A zero deadline is none.
+func (c *Outbox) waitUntil(ctx context.Context, deadline time.Time, holds func() bool) error {
+	var timer *time.Timer
+	for {
+		c.mu.Lock()
+		if holds() {
+			c.mu.Unlock()
+			return nil
+		}
+		changed := c.routesChanged.Wait()
+		c.mu.Unlock()
+		if timer == nil && !deadline.IsZero() {
+			timer = time.AfterFunc(time.Until(deadline), c.routesChanged.Tell)
+			defer timer.Stop()
+		}
+		if timer != nil && !time.Now().Before(deadline) {
+			return banyan.ErrTimeout
+		}
+		if err := cmp.Or(c.ctx.Err(), ctx.Err()); err != nil {
+			return err
+		}
+		if err := changed.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// noteSetback is called after an attempt that has not finished the first post of an urgent route.
+func (c *Outbox) noteSetback(r *postRoute) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	defer c.routesChanged.Tell()
+	if !r.tries.Postponed {
+		r.missed = true
+		r.refused = r.refused || r.tries.Refused
+		return
+	}
+	if r.alone != "" {
+		return
+	}
+	// A later cast may be the one that releases it, so it continues on a route of its own.
+	rest := &postRoute{routeID: r.routeID, parcels: r.parcels[1:], inherited: r.inherited, missed: r.missed}
+	r.parcels = []*Parcel{r.parcels[0]}
+	r.alone = r.parcels[0].Seq()
+	c.routes[r.routeID] = r
+	c.routes[rest.routeID] = rest
+	c.schedule(rest)
+}
