@@ -281,7 +281,7 @@ func (a *activation) hasPostponed() bool {
 	if a.machine != nil {
 		return a.machine.postponed
 	}
-	return hooks.Taken(a.self) // another Behaviour keeps the call of the delivery
+	return !a.work().handedOff && hooks.Taken(a.self) // another Behaviour keeps the call of the delivery
 }
 
 // dismissCallers sends the callers of postponed calls and posts on to the next activation.

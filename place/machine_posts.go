@@ -4,6 +4,7 @@ package place
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"time"
 
@@ -86,6 +87,9 @@ func (d delivery[S]) deliverTo(m *hostedMachine, state S, self *banyan.Self) (is
 	deadline, _ := self.Deadline() // each attempt has one
 	held := posts.byID[id]
 	switch {
+	case held == nil && !m.a.isInOrder(d.Post): // the machine has lost its copies, as in a move
+		m.a.readOnly = true
+		return false, fmt.Errorf("%w: an earlier cast has yet to arrive again", errInbox)
 	case held == nil:
 		isNew, err = d.deliverFirst(m, state, self)
 		if err != nil || !m.postponed {

@@ -91,6 +91,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 		call.Stream = stream
 		call.Seq = p.Seq()
 		call.Floor = floor
+		call.After = c.PostponedBefore(p)
 		call.Hold = hold
 		call.Awaits = r.Awaits
 		call.Timeout = deliveryTime(r)

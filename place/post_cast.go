@@ -185,15 +185,15 @@ func (s *storedCast) handOff(ctx context.Context, to castReceiver) error {
 	post.Stream = c.stream
 	post.Seq = s.parcel.Seq()
 	post.Floor = position.Floor
-	err := to.handOff(ctx, postHandoff{post, position.After, storedTime(c.p.clock.Now().Add(queue.HandoffLife))})
+	post.After = position.After
+	err := to.handOff(ctx, postHandoff{post, storedTime(c.p.clock.Now().Add(queue.HandoffLife))})
 	s.sent = err == nil
 	return err
 }
 
 // postHandoff is the copy of a post, without the type of its receiver.
 type postHandoff struct {
-	Post  postCall
-	After store.Seq `etf:",omitempty"` // the post of the same stream that must precede it
+	Post postCall
 	// Expires bounds the time for which its sender is in doubt. Later, the post may have become a dead letter.
 	Expires int64
 }
@@ -210,7 +210,7 @@ func (h handoff[S]) Cast(state S, self *banyan.Self) error {
 		return nil
 	}
 	left := a.clock().Until(h.Expires)
-	if left <= 0 || !a.takesHandoff(postHandoff(h)) {
+	if left <= 0 || !a.takesHandoff(h.Post) {
 		a.createsNothing()
 		return nil
 	}
@@ -229,21 +229,29 @@ func (h handoff[S]) Cast(state S, self *banyan.Self) error {
 }
 
 // takesHandoff reports whether a handoff is in order, and no attempt at its post has failed or is postponed.
-func (a *activation) takesHandoff(h postHandoff) bool {
-	if id := h.Post.delivery(); a.tenure.unanswered.has(id) || a.machine.heldPost(id) != nil {
+func (a *activation) takesHandoff(m postCall) bool {
+	if _, behaved := a.state.(banyan.Behaved); behaved && a.machine == nil { // it can postpone a post only as a call
 		return false
 	}
-	if h.After == "" {
+	if id := m.delivery(); a.tenure.unanswered.has(id) || a.machine.heldPost(id) != nil {
+		return false
+	}
+	return a.isInOrder(m)
+}
+
+// isInOrder reports whether the post that must precede m has been handled, or is postponed.
+func (a *activation) isInOrder(m postCall) bool {
+	if m.After == "" {
 		return true
 	}
-	previous := store.Delivery{Stream: h.Post.Stream, Seq: h.After}
+	previous := store.Delivery{Stream: m.Stream, Seq: m.After}
 	if held := a.machine.heldPost(previous); held != nil {
 		return held.failure == nil
 	}
 	if a.hasStaged(previous) {
 		return true
 	}
-	committed, err := a.hasCommitted(previous, h.Post.Floor)
+	committed, err := a.hasCommitted(previous, m.Floor)
 	return committed && err == nil
 }
 

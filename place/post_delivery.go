@@ -38,6 +38,8 @@ type postCall struct {
 	Own      bool `etf:",omitempty"` // the receiver is its sender
 	IfExists bool `etf:",omitempty"` // see store.Item
 	Cast     bool `etf:",omitempty"` // it was sent as a cast, which is what interceptors see
+	// After is the cast of the same stream that must precede it, if the order of attempts does not ensure that.
+	After store.Seq `etf:",omitempty"`
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`

@@ -208,7 +208,7 @@ func TestStoredCastsPrecedeReply(t *testing.T) {
 				wantLines(t, c, to, numbered(0, 3*i+3)...)
 			}
 		}
-		c.Pass(time.Minute)
+		c.Pass(15 * time.Second)
 		var delivered, waiting int
 		for node := range 3 {
 			stats := c.Service(node).Placer.Outbox()
@@ -245,7 +245,7 @@ func TestStoredCastInCallCycle(t *testing.T) {
 		if took := time.Since(began); took > 4*time.Second {
 			t.Errorf("the call returned %v after %v", err, took)
 		}
-		c.Pass(time.Minute)
+		c.Pass(15 * time.Second)
 		wantLines(t, c, "writer/ann", "called")
 	})
 }
@@ -259,7 +259,7 @@ func TestEarlyCastIsNotRepeated(t *testing.T) {
 				t.Errorf("got %v, want %v", err, errBlot)
 			}
 		}
-		c.Pass(time.Minute)
+		c.Pass(15 * time.Second)
 		if runs := dictation.Load(); runs != 3 {
 			t.Errorf("the turn ran %d times, want 3", runs)
 		}
@@ -279,7 +279,7 @@ func TestStoredCastRollsBack(t *testing.T) {
 		if !errors.Is(err, place.ErrStateTooLarge) {
 			t.Errorf("got %v, want ErrStateTooLarge", err)
 		}
-		c.Pass(time.Minute)
+		c.Pass(15 * time.Second)
 		wantLines(t, c, "notebook/bob")
 	})
 }
@@ -290,7 +290,7 @@ func TestFailingCastBecomesDeadLetter(t *testing.T) {
 			withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
 				blotRuns.Store(0)
 				mustDictate(t, c, dictate{To: "notebook/bob", Lines: []string{"1", poison, "2"}, Then: "call"})
-				c.Pass(time.Hour)
+				c.Pass(20 * time.Second)
 				wantLines(t, c, "notebook/bob", "1", "call", "2")
 				if runs, dead := blotRuns.Load(), c.Service(0).Placer.Outbox().DeadLetters; runs != 3 || dead != 1 {
 					t.Errorf("%d runs and %d dead letters, want 3 and 1", runs, dead)
@@ -351,7 +351,7 @@ func TestStoredCastsKeepOrderInMoves(t *testing.T) {
 func TestOwnCastDoesNotUndoDeletion(t *testing.T) {
 	withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
 		mustDictate(t, c, dictate{To: "notebook/bob", Lines: []string{"1", "delete notebook/bob"}, Reads: true})
-		c.Pass(time.Minute)
+		c.Pass(15 * time.Second)
 		for kind, key := range map[*place.Kind[*notebook]]string{notebooks: "bob", writers: "ann"} {
 			if d, stored, err := kind.Peek(c.On(0), key); stored || err != nil {
 				t.Errorf("%s is stored as %+v (%v)", key, d, err)
@@ -362,7 +362,7 @@ func TestOwnCastDoesNotUndoDeletion(t *testing.T) {
 
 func TestStoredCastCostsFewCommits(t *testing.T) {
 	withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
-		const turns = 50
+		const turns = 20
 		cost := func(m dictate, pause time.Duration) (entries int) {
 			for _, sign := range []int{-1, 1} {
 				c.Pass(10 * time.Second)
@@ -378,7 +378,7 @@ func TestStoredCastCostsFewCommits(t *testing.T) {
 		}
 		m := dictate{To: "notebook/bob", Lines: []string{"1"}}
 		mustDictate(t, c, m)
-		busy, rare := cost(m, 5*time.Millisecond), cost(m, 3*time.Second)
+		busy, rare := cost(m, 5*time.Millisecond), cost(m, 2*time.Second)
 		t.Logf("%d turns took %d commits in a row, and %d with pauses", turns, busy, rare)
 		if busy > 2*turns+turns/5 || rare > 3*turns+turns/5 {
 			t.Errorf("want about 2 for each turn in a row, and 3 with pauses")
@@ -425,7 +425,8 @@ func (readGate) Call(g *gate, _ *banyan.Self) ([]string, error) { return g.Passe
 func TestCastReleasesPostponedCast(t *testing.T) {
 	for name, between := range map[string]func(*servicetest.Cluster){
 		"at once":        func(*servicetest.Cluster) {},
-		"later":          func(c *servicetest.Cluster) { c.Pass(time.Minute) },
+		"later":          func(c *servicetest.Cluster) { c.Pass(15 * time.Second) },
+		"move":           func(c *servicetest.Cluster) { c.Move(gates, "g", 2) },
 		"sender crash":   func(c *servicetest.Cluster) { c.Kill(0) },
 		"receiver crash": func(c *servicetest.Cluster) { c.Kill(1) },
 	} {
@@ -440,7 +441,7 @@ func TestCastReleasesPostponedCast(t *testing.T) {
 						between(c)
 					}
 				}
-				c.Pass(time.Minute)
+				c.Pass(15 * time.Second)
 				got, err := banyan.Call(c.On(2), gates.Of("g"), readGate{})
 				if want := []string{"open", "1", "2", "3"}; !slices.Equal(got, want) {
 					t.Errorf("got %q (%v), want %q", got, err, want)

@@ -49,6 +49,7 @@ func (c *Outbox) BeginHandoff(p *Parcel) (h Handoff, ok bool) {
 	}
 	parcels := c.route(p).parcels
 	at, _ := slices.BinarySearchFunc(parcels, p.Seq(), func(q *Parcel, s store.Seq) int { return cmp.Compare(q.Seq(), s) })
+	h.After = c.postponedBefore(p)
 	for _, earlier := range slices.Backward(parcels[:at]) {
 		if earlier.state != parcelGone {
 			h.After = earlier.Seq()
@@ -135,6 +136,35 @@ func (c *Outbox) waitUntil(ctx context.Context, deadline time.Time, holds func()
 	}
 }
 
+// PostponedBefore returns the last post that has left the route of p ahead of it and is unfinished, or "".
+func (c *Outbox) PostponedBefore(p *Parcel) store.Seq {
+	if !p.Urgent {
+		return ""
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.postponedBefore(p)
+}
+
+// postponedBefore is PostponedBefore with mu held.
+func (c *Outbox) postponedBefore(p *Parcel) store.Seq {
+	for _, earlier := range slices.Backward(c.postponed[routeOf(p)]) {
+		if earlier.Seq() < p.Seq() && earlier.Stream == p.Stream {
+			return earlier.Seq()
+		}
+	}
+	return ""
+}
+
+// forgetPostponed is called when a post that has left its route is finished. With mu held.
+func (c *Outbox) forgetPostponed(p *Parcel) {
+	id := routeOf(p)
+	c.postponed[id] = slices.DeleteFunc(c.postponed[id], func(q *Parcel) bool { return q == p })
+	if len(c.postponed[id]) == 0 {
+		delete(c.postponed, id)
+	}
+}
+
 // noteSetback is called after an attempt that has not finished the first post of an urgent route.
 func (c *Outbox) noteSetback(r *postRoute) {
 	c.mu.Lock()
@@ -150,6 +180,7 @@ func (c *Outbox) noteSetback(r *postRoute) {
 	}
 	// A later cast may be the one that releases it, so it continues on a route of its own.
 	rest := &postRoute{routeID: r.routeID, parcels: r.parcels[1:], inherited: r.inherited, missed: r.missed}
+	c.postponed[r.routeID] = append(c.postponed[r.routeID], r.parcels[0])
 	r.parcels = []*Parcel{r.parcels[0]}
 	r.alone = r.parcels[0].Seq()
 	c.routes[r.routeID] = r

@@ -89,7 +89,8 @@ type Outbox struct {
 	busy     int // attempts and commits under way
 	settled  pace.News
 
-	routesChanged pace.News // for waitUntil
+	routesChanged pace.News             // for waitUntil
+	postponed     map[routeID][]*Parcel // the urgent posts that have left a route, in order
 
 	inMemory volume // posts
 	// What counts toward maxPerSender: in memory, and in the backlog. The latter has only senders with many items.
@@ -174,6 +175,7 @@ func New(cfg Config, host Host) *Outbox {
 		routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{}, jobsOf: map[string]int{},
 		queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*Parcel]Run{}}
 	c.left = map[store.Key]*Parcel{}
+	c.postponed = map[routeID][]*Parcel{}
 	c.stacks = cfg.Memory.Open("deliveries")
 	c.waiters = cfg.Memory.Open("postponed posts")
 	c.firstSeq = store.NewSeq(cfg.Token, c.last)

@@ -138,6 +138,9 @@ func (c *Outbox) attempt(r *postRoute) {
 func (c *Outbox) resume(r *postRoute, finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if finished && r.alone != "" {
+		c.forgetPostponed(r.parcels[0])
+	}
 	if finished {
 		r.missed, r.refused = r.missed || r.tries.Handled, false
 		r.inherited = r.inherited && !r.tries.Handled
