@@ -17,10 +17,10 @@ import (
 
 // A cast of a Transactional turn to a saved entity or singleton is stored as a post, and keeps the order of a cast:
 //
-//  1. It waits among the turn's outputs, and its item joins the commit behind which they are queued. That is the turn's,
-//     or an earlier one if a call follows: see commitCasts.
-//  2. When the output leaves, the receiver is sent a handoff, which is a copy of the post. So the cast is in the mailbox
-//     before the turn's reply or call is sent, and nothing has waited for its handler.
+//  1. It waits among the turn's outputs, and its item joins the commit behind which they are queued. That is the
+//     turn's, or an earlier one if a call follows: see commitCasts.
+//  2. When the output leaves, the receiver is sent a handoff, which is a copy of the post. So the cast is in the
+//     mailbox before the turn's reply or call is sent, and nothing has waited for its handler.
 //  3. The outbox then delivers the post as usual. The receiver's inbox lets only one of the two take effect.
 //
 // A handoff may be lost. So the receiver ignores one whose predecessor it has not had, and a call waits for the outbox:
@@ -127,8 +127,8 @@ func (w *turnWork) forgetCasts() {
 	w.storedCasts = castVolume{}
 }
 
-// appendCasts appends the posts of outputs to items. absent says that their sender has not been stored, as for a read or
-// ahead of its first turn's commit. Its cast to itself must then not be dropped like that of a deleted entity.
+// appendCasts appends the posts of outputs to items. absent says that their sender has not been stored, as for a read
+// or ahead of its first turn's commit. Its cast to itself must then not be dropped like that of a deleted entity.
 func appendCasts(items []store.Queued, outputs []output, absent bool) []store.Queued {
 	for _, o := range outputs {
 		if o.stored != nil {
