@@ -58,8 +58,8 @@ type Gate[P any] interface {
 	HoldsCasts(to reflect.Type) bool
 	// Cast takes over a message of about size bytes.
 	Cast(c Cast, to reflect.Type, size int) error
-	// StoreCast is called in place of Cast for a destination that is no Ref. It reports whether the gate makes a durable
-	// message of it, which it sends with the context later. If not, the cast goes through Cast.
+	// StoreCast is called in place of Cast for a destination that is no Ref. It reports whether the gate makes a
+	// durable message of it, which it sends with the context later. If not, the cast goes through Cast.
 	StoreCast(later context.Context, dest, message any) (stored bool, _ error)
 	// HoldTimer takes over the start or the stop of a timer, or reports false if that takes effect immediately.
 	HoldTimer(c TimerChange) bool
