@@ -67,6 +67,8 @@ type activation struct {
 	started bool // it has reached running
 	asked   bool // stop was called
 
+	awaitsDefaults bool // its constructor waits in a read: see beginDefaults
+
 	// These two are set before the start, and do not change.
 	purpose  purpose
 	admitted bool // a leaving shard has started it for the calls that wait

@@ -272,11 +272,13 @@ func (l *localKind) loadRows(ctx context.Context, m rowsQuery, found []store.Pos
 		for _, p := range found[done:min(done+peekBatch, want)] {
 			keys = append(keys, p.Sub)
 		}
-		list, err := l.peekAll(ctx, keys)
+		list, former, err := l.peekAll(ctx, keys)
 		for i := 0; i < len(list) && err == nil && size < maxPageSize; i, done = i+1, done+1 {
 			r, listed := list[i].Record, store.IndexEntry{Index: l.storedIndex(m.Index), Listed: true, Value: found[done].Name}
 			err = list[i].Err
-			if err != nil || !slices.Contains(r.Index, listed) || l.expired(r) { // it has changed meanwhile
+			// If its defaults have moved it, the page may not have its new place.
+			belongs := slices.Contains(former[i].Record.Index, listed) && listsUnder(r, listed.Index, m.Prefix)
+			if err != nil || !belongs || l.expired(r) { // it has changed meanwhile
 				continue
 			}
 			var state storedState
@@ -295,6 +297,13 @@ func (l *localKind) loadRows(ctx context.Context, m rowsQuery, found []store.Pos
 		page.Next, err = l.sealCursor(ctx, m, *rest)
 	}
 	return page, err
+}
+
+// listsUnder reports whether an index lists r by a value with the prefix.
+func listsUnder(r store.Record, index string, prefix []byte) bool {
+	return slices.ContainsFunc(r.Index, func(x store.IndexEntry) bool {
+		return x.Index == index && x.Listed && strings.HasPrefix(x.Value, string(prefix))
+	})
 }
 
 // prefixEnd returns the lowest string after all that have a prefix, or "" if there is none.

@@ -19,6 +19,9 @@ import (
 // A reader that finds a record without some of this build's fields asks the key's shard to commit their defaults (see
 // activation_defaults.go), and reads again. It asks once, and takes what it then finds: the holder judges by its own
 // build, whose calls do not see the fields that it does not know.
+//
+// The constructor may need the process that reads. If it waits for this very read, the reader gets the record as it is:
+// see defaultsQuery.isAwaitedBy. If it needs a later turn, the read fails after handlerWait, and its retry succeeds.
 
 func init() { banyan.RegisterCall[defaultsQuery]("") } // it may get fields
 
@@ -27,7 +30,12 @@ const (
 	defaultsWorkers = 32
 	// operatorWait is how long an operator's read waits for a constructor, which may be what is broken.
 	operatorWait = 2 * time.Second
+	// handlerWait is how long a handler's read waits. It is less than the default timeout of the constructor's calls.
+	handlerWait = 2 * time.Second
 )
+
+var errHandlerWaited = Temporary(fmt.Errorf("the constructor has not returned within %v, and may be waiting for this process: %w",
+	handlerWait, banyan.ErrTimeout))
 
 // isBuiltIn reports whether the kind is one of Banyan's, whose constructors set no saved field. l may be nil.
 func (l *localKind) isBuiltIn() bool {
@@ -58,7 +66,7 @@ func (l *localKind) recordWithDefaults(ctx context.Context, key string) (store.R
 	if err != nil || !l.lacksDefaults(r) {
 		return r, elements, err
 	}
-	if err := l.requestDefaults(ctx, newDefaultsQuery(ctx, key)); err != nil {
+	if err := l.requestOwnDefaults(ctx, key); err != nil {
 		return store.Record{}, nil, err
 	}
 	return l.record(ctx, key)
@@ -74,9 +82,9 @@ func (l *localKind) recordForOperator(ctx context.Context, key string) (store.Re
 	return l.record(ctx, key)
 }
 
-// peekAll reads the records of keys as recordWithDefaults does.
-func (l *localKind) peekAll(ctx context.Context, keys []string) ([]store.Stored, error) {
-	list, err := l.space.PeekAll(ctx, keys, l.partOf, true)
+// peekAll reads the records of keys as recordWithDefaults does. former has them as they were without the defaults.
+func (l *localKind) peekAll(ctx context.Context, keys []string) (list, former []store.Stored, err error) {
+	list, err = l.space.PeekAll(ctx, keys, l.partOf, true)
 	var lacking []string
 	for _, s := range list {
 		if l.lacksDefaults(s.Record) {
@@ -84,23 +92,31 @@ func (l *localKind) peekAll(ctx context.Context, keys []string) ([]store.Stored,
 		}
 	}
 	if err != nil || len(lacking) == 0 {
-		return list, err
+		return list, list, err
 	}
 	if err := l.requestAllDefaults(ctx, lacking); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	return l.space.PeekAll(ctx, keys, l.partOf, true)
+	former = list
+	list, err = l.space.PeekAll(ctx, keys, l.partOf, true)
+	return list, former, err
+}
+
+// requestOwnDefaults calls requestDefaults for one key, which needs no slot.
+func (l *localKind) requestOwnDefaults(ctx context.Context, key string) error {
+	ctx, reader, done := beginDefaults(ctx)
+	defer done()
+	return l.requestDefaults(ctx, defaultsQuery{key, reader})
 }
 
 // requestAllDefaults calls requestDefaults for all keys, and returns one of the errors.
 func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (failure error) {
-	query := newDefaultsQuery(ctx, "")
-	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
-	defer cancel()
+	ctx, reader, done := beginDefaults(ctx)
+	defer done()
 	var work sync.WaitGroup
 	var first sync.Once
 	slots := l.defaultsSlots
-	if query.FromConstructor { // which may be running in one of the slots
+	if reader.InConstructor { // which may be running in one of the slots
 		slots = make(chan struct{}, defaultsWorkers)
 	}
 	for _, key := range keys {
@@ -112,7 +128,7 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 		}
 		work.Go(func() {
 			defer func() { <-slots }()
-			if err := l.requestDefaults(ctx, defaultsQuery{key, query.FromConstructor}); err != nil {
+			if err := l.requestDefaults(ctx, defaultsQuery{key, reader}); err != nil {
 				first.Do(func() { failure = fmt.Errorf("key %q: %w", key, err) })
 			}
 		})
@@ -121,9 +137,8 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 	return failure
 }
 
+// requestDefaults takes a context from beginDefaults.
 func (l *localKind) requestDefaults(ctx context.Context, m defaultsQuery) error {
-	ctx, cancel := context.WithCancel(ctx) // as above
-	defer cancel()
 	// A call with the context of a handler would be an effect of its turn, and release its casts.
 	own, stop := context.WithCancel(l.p.office.context)
 	defer stop()
@@ -140,20 +155,58 @@ func (l *localKind) requestDefaults(ctx context.Context, m defaultsQuery) error 
 
 // defaultsQuery asks a shard to commit the defaults that the record of a key lacks.
 type defaultsQuery struct {
-	Key string
-	// FromConstructor says not to wait for a start that is under way, whose constructor may be waiting for the reader.
-	FromConstructor bool
+	Key    string
+	Reader defaultsReader
 }
 
-func newDefaultsQuery(ctx context.Context, key string) defaultsQuery {
-	a, _ := hooks.Sender(ctx).(*activation)
-	return defaultsQuery{key, a != nil && a.inConstructor()}
+// defaultsReader describes the turn that reads. It is zero outside of one.
+type defaultsReader struct {
+	InConstructor bool
+	Caller        banyan.PID `etf:",omitempty"` // of the call that it handles
+}
+
+// beginDefaults is called on the goroutine of a reader before it waits, and done afterwards. Unlike the context of a
+// process, wait is valid on any goroutine.
+func beginDefaults(ctx context.Context) (wait context.Context, _ defaultsReader, done func()) {
+	self, _ := ctx.(*banyan.Self)
+	inTurn, _ := hooks.AsSelf(ctx)
+	a, _ := hooks.Sender(inTurn).(*activation)
+	if a != nil {
+		self = a.self
+	}
+	if self != nil && (a == nil || !a.inConstructor()) {
+		wait, done = context.WithTimeoutCause(ctx, handlerWait, errHandlerWaited)
+		return wait, defaultsReader{Caller: self.Caller()}, done
+	}
+	wait, cancel := context.WithCancel(ctx)
+	if a == nil {
+		return wait, defaultsReader{}, cancel
+	}
+	a.setAwaitsDefaults(true)
+	return wait, defaultsReader{InConstructor: true}, func() {
+		cancel()
+		a.setAwaitsDefaults(false)
+	}
+}
+
+func (a *activation) setAwaitsDefaults(on bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.awaitsDefaults = on
+}
+
+// isAwaitedBy reports whether a has called the reader, or whether both are constructors that wait for defaults, perhaps
+// for each other's.
+func (m defaultsQuery) isAwaitedBy(a *activation) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return m.Reader.InConstructor && a.awaitsDefaults || !a.pid.IsZero() && a.pid == m.Reader.Caller
 }
 
 func (defaultsQuery) Idempotent() bool { return true }
 
 func (m defaultsQuery) Call(s *shard, _ *banyan.Self) (bool, error) {
-	if e := s.entities[m.Key]; m.FromConstructor && e != nil && e.a != nil {
+	if e := s.entities[m.Key]; e != nil && e.a != nil && m.isAwaitedBy(e.a) {
 		return false, nil
 	}
 	return false, s.queueDeletion(m.Key, deletion{purpose: forDefaults, retries: true})

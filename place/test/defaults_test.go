@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -111,7 +112,9 @@ func (purseTick) Cast(s *purseV2, _ *banyan.Self) error { s.Cents++; return nil 
 func TestDefaultsAreNoChange(t *testing.T) {
 	place.RegisterReminder[purseTick]("%purse_tick")
 	before, after := build[purseV1](place.ExpireAfter(10*time.Minute)), newPurses(place.ExpireAfter(10*time.Minute))
-	after.during = func(self *banyan.Self) error { return place.Remind(self, "tick", time.Now().Add(time.Second), purseTick{}) }
+	after.during = func(self *banyan.Self) error {
+		return place.Remind(self, "tick", time.Now().Add(time.Second), purseTick{})
+	}
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		storePurses(t, c, before, "ann", "deleted")
 		update(t, c, 0, after.Kind)
@@ -151,6 +154,129 @@ func TestDefaultsOfConstructorsThatPeekOrFail(t *testing.T) {
 		shown, err := nodeOf(c, 0).State(c.On(0), "wallet", "broken")
 		if err != nil || !strings.Contains(shown.Problem, "shown as zero") {
 			t.Errorf("%+v, %v", shown, err)
+		}
+	}, before)
+}
+
+func TestConstructorsThatPeekAtOneEntitySeeItsDefaults(t *testing.T) {
+	keys := []string{"ann", "bob", "cy", "dee"}
+	before, after := build[purseV1](), newPurses()
+	after.during = func(self *banyan.Self) error {
+		if place.Key(self) == "settings" {
+			time.Sleep(time.Second) //lint:sleep a slow constructor, in simulated time
+			return nil
+		}
+		s, _, err := after.Peek(self, "settings")
+		if err == nil && s.Serial == 0 {
+			t.Errorf("%s has read %+v", place.Key(self), s)
+		}
+		return err
+	}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		storePurses(t, c, before, append(keys, "settings")...)
+		update(t, c, 0, after.Kind)
+		var readers sync.WaitGroup
+		for _, key := range keys {
+			readers.Go(func() {
+				if _, _, err := after.Peek(c.On(0), key); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		readers.Wait()
+	}, before)
+}
+
+func TestDefaultsOfConstructorsThatCallTheReader(t *testing.T) {
+	type lobby struct{ Rooms int }
+	banyan.RegisterCall[handle[lobby]]("%handle")
+	lobbies := place.Entities("lobby", zeroState[lobby], place.Shards(2))
+	before, after := build[purseV1](), newPurses()
+	after.during = func(self *banyan.Self) error {
+		key := place.Key(self)
+		return turnOf(self, lobbies.Of("main"), func(_ *lobby, self *banyan.Self) error {
+			_, _, err := after.Peek(self, key)
+			return err
+		})
+	}
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		storePurses(t, c, before, "called", "peeked")
+		update(t, c, 0, after.Kind, lobbies)
+		update(t, c, 1, after.Kind, lobbies)
+		c.Move(lobbies, "main", 0)
+		c.Move(after, "called", 1)
+		if got := after.called(t, c.On(0), "called"); got != (purseV2{5, 1}) {
+			t.Errorf("got %+v", got)
+		}
+		var seen *purseV2
+		peek := func(_ *lobby, self *banyan.Self) (err error) {
+			seen, _, err = after.Peek(self, "peeked")
+			return err
+		}
+		err := turnOf(c.On(0), lobbies.Of("main"), peek)
+		expectError(t, err, "may be waiting for this process")
+		if !place.Classify(err).Temporary {
+			t.Error("it is not temporary:", err)
+		}
+		c.Pass(time.Second)
+		must(t, turnOf(c.On(0), lobbies.Of("main"), peek))
+		if seen.Serial == 0 || *seen != after.called(t, c.On(0), "peeked") {
+			t.Errorf("the retry got %+v", seen)
+		}
+	}, before, lobbies)
+}
+
+func TestPageSeesDefaults(t *testing.T) {
+	before := build[purseV1](place.IndexBy("sum", place.Asc(func(s *purseV1) int { return s.Cents })))
+	bySum := place.IndexBy("sum", place.Asc(func(s *purseV2) int { return s.Cents + s.Serial }))
+	after := newPurses(bySum)
+	var connected atomic.Bool // until then, the backfill cannot store the defaults
+	after.during = func(*banyan.Self) error {
+		if !connected.Load() {
+			return errors.New("no connection")
+		}
+		return nil
+	}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		storePurses(t, c, before, "ann", "bob", "cy")
+		update(t, c, 0, after.Kind)
+		c.Pass(10 * time.Second)
+		_, _, err := bySum.Page(c.On(0), "", 10)
+		expectError(t, err, "no connection")
+		connected.Store(true)
+		rows, _, err := bySum.Page(c.On(0), "", 10)
+		if err != nil || len(rows) != 3 {
+			t.Fatal(rows, err)
+		}
+		for _, row := range rows {
+			if want := after.called(t, c.On(0), row.Key); *row.State != want || want.Serial == 0 {
+				t.Errorf("%s: the page has %+v, and a call sees %+v", row.Key, row.State, want)
+			}
+		}
+	}, before)
+}
+
+func TestKeyFromAnOlderBackupGetsDefaults(t *testing.T) {
+	before := build[purseV1](place.Index("sum", func(s *purseV1) (int, bool) { return s.Cents, true }))
+	bySum := place.Index("sum", func(s *purseV2) (int, bool) { return s.Cents + s.Serial, true })
+	after := newPurses(bySum)
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		storePurses(t, c, before, "ann")
+		backup := backUp(t, c)
+		update(t, c, 0, after.Kind)
+		must(t, turnOf(c.On(0), after.Of("ann"), func(s *purseV2, _ *banyan.Self) error { s.Cents = 100; return nil }))
+		c.Pass(5 * time.Second) // the backfill ends
+		_, err := restoreKey(t, c, backup, "wallet", "ann", place.RestoreOptions{})
+		must(t, err)
+		c.Pass(time.Second)
+		var values []int
+		for hit, err := range bySum.From(c.On(0), 0) {
+			must(t, err)
+			values = append(values, hit.Value)
+		}
+		got := after.peeked(t, c.On(0), "ann")
+		if got.Serial == 0 || !slices.Equal(values, []int{5 + got.Serial}) || after.called(t, c.On(0), "ann") != got {
+			t.Errorf("the index has %v for %+v", values, got)
 		}
 	}, before)
 }
