@@ -44,7 +44,7 @@ type listMatch struct {
 
 func matchElements(old, now []node) *listMatch {
 	m := &listMatch{old: old, now: now, matches: slices.Repeat([]int{-1}, len(now)), taken: make([]bool, len(old))}
-	if m.matchRemoval() {
+	if m.matchRemoval() || m.matchSlide() {
 		return m
 	}
 	twins := m.matchUnchanged()
@@ -93,6 +93,39 @@ func (m *listMatch) matchRemoval() bool {
 		inTail := j >= len(m.now)-tail
 		if inTail && !sameUnknown(m.old[j], m.old[j+removed]) {
 			m.confused = append(m.confused, j, j+removed)
+		}
+	}
+	return true
+}
+
+// matchSlide matches all elements if the turn has removed one at an end and added one at the other, as in a list of
+// limited length, and reports whether it has. It is needed only if an element that is equal to the removed one stays.
+func (m *listMatch) matchSlide() bool {
+	last := len(m.old) - 1
+	if head, tail := m.commonEnds(); len(m.now) != len(m.old) || head+tail >= last { // one element may have been edited
+		return false
+	}
+	equal := func(a, b node) bool { return bytes.Equal(a.data, b.data) }
+	appended := slices.EqualFunc(m.old[1:], m.now[:last], equal)
+	prepended := slices.EqualFunc(m.old[:last], m.now[1:], equal)
+	if !appended && !prepended {
+		return false
+	}
+	removed, added, shift := 0, last, 1
+	if prepended {
+		removed, added, shift = last, 0, -1
+	}
+	twin := slices.IndexFunc(m.old, func(o node) bool { return equal(o, m.old[removed]) && !sameUnknown(o, m.old[removed]) })
+	if twin < 0 {
+		return false
+	}
+	if appended && prepended || equal(m.old[removed], m.now[added]) { // the latter could be a rotation or a sort
+		m.confused = append(m.confused, removed, twin)
+		return false
+	}
+	for j := range m.now {
+		if j != added {
+			m.match(j+shift, j)
 		}
 	}
 	return true
