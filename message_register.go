@@ -81,7 +81,8 @@ type constructor struct {
 // A generated protobuf message travels in protobuf's format. Declared types in interfaces need RegisterType.
 //
 // It panics when two types of one server have the same name (tuples: and number of fields); call it at start-up.
-// A field that cannot be encoded, such as an unexported one, fails each call to another node.
+// A field that cannot be encoded, such as an unexported one, fails each call to another node or to a placed
+// process.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
 	register(callRecord[S, R, Q](), name)
 }

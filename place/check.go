@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -25,7 +26,7 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 	if err := c.db.OpenSchemas(ctx); err != nil {
 		return 0, err
 	}
-	if err := c.names(newNaming(c.db, placed)); err != nil {
+	if err := c.names(newNaming(c.db, banyan.NodeOf(ctx), placed)); err != nil {
 		return 0, err
 	}
 	placed = unbundled(placed)
@@ -55,7 +56,7 @@ func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, rep
 	return c.checked, nil
 }
 
-// names reports the stored kinds and processes that the build lacks. Only a rename is a problem.
+// names reports the stored names that the build lacks. Only a rename is a problem.
 func (c *checker) names(n *naming) error {
 	if err := n.checkRetired(); err != nil {
 		c.report(placehook.Finding{Name: "place.Retire", Whole: true, Err: err})

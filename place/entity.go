@@ -169,6 +169,9 @@ func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
 			return l, nil
 		}
 	}
+	if k.d.name == runKind { // users never see that declaration
+		return nil, fmt.Errorf("place: workflows on %s: %w: pass each result of workflow.Define to service.Main", n.Name(), ErrNotStarted)
+	}
 	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", k.d.name, n.Name(), ErrNotStarted)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
@@ -299,7 +300,13 @@ func runtimeFailure(err error, marked bool) (v failure.Verdict, found bool) {
 			return outage(o.text), true
 		}
 	}
-	return defect, !exited && has[codecError](err)
+	return defect, !exited && (has[codecError](err) || undelivered && isUnencodable(err))
+}
+
+// isUnencodable reports whether a value could not be encoded for another node, which no repeat changes.
+func isUnencodable(err error) bool {
+	e, ok := errors.AsType[*etf.Error](err)
+	return ok && e.Offset < 0
 }
 
 // otherFailure classifies an error that is not Banyan's own.

@@ -49,7 +49,8 @@ func (c *consumer) placed() *declaration { return c.d }
 // An entry is kept until run has processed it, even if it expires or its entity is deleted. Only [KeyLog.Delete]
 // removes it earlier.
 //
-// Progress is stored under name. A consumer with a new name starts from the oldest entry.
+// Progress is stored under name. A consumer with a new name starts from the oldest entry, so [Start] rejects a
+// rename: see [Retire].
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
 	var sends atomic.Bool // run has sent something without a key
 	return &consumer{declare(name, nil), k.l, func(ctx context.Context, r reader, entries []store.LogEntry) error {

@@ -13,7 +13,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -24,12 +27,14 @@ import (
 // A node may also lack a name because that belongs to other nodes. To tell, each node records the names that it has
 // declared: see lack. Names are kept as the results of store.SchemaOwner, which are called owners.
 
-// Retire declares that this build lacks a kind, a singleton or a child ("tree/child") on purpose. Pass the result to
-// service.Main or [Start]. Nothing is deleted: a build that declares the name again finds its states.
+// Retire declares that this build lacks a name on purpose: that of a kind, a singleton, a child ("tree/child"), a
+// workflow, a job type, a [Cron], a log or a consumer. Pass the result to service.Main or [Start]. Nothing is deleted:
+// a build that declares the name again finds its data. If the build has a kind or singleton of the same name, prefix
+// the name with "workflow/", "job/", "cron/", "log/" or "consumer/".
 //
-// Without Retire, Start rejects a build that lacks a name with stored states and also adds a new saved one, because
-// that looks like a rename, after which all states would read as absent. Outside tests, a node without a role
-// likewise rejects a program that has called [Cron], and neither passes the result nor retires its name.
+// Without Retire, Start rejects a build that lacks a name with stored data and also adds a new one of the same sort,
+// because that looks like a rename, after which the data would not be found. Outside tests, a node without a role
+// likewise rejects a program that has called Cron, and neither passes the result nor retires its name.
 func Retire(name string) Placed { return bundled{&declaration{parts: []Placed{}, retires: name}} }
 
 // retiredIn returns the arguments of Retire.
@@ -51,18 +56,26 @@ func retiredIn(placed []Placed) (names []string) {
 type naming struct {
 	db       *store.DB
 	declared map[string]*declaration // by owner; without Banyan's own kinds
+	names    []store.Name            // the others: see retire_names.go
 	retired  []string
+	builds   *placehook.Builds // nil outside tests
 
 	// These are zero for a check without a node.
 	node  string
 	roles []string       // sorted
 	own   store.Declared // zero unless the node has started with these roles before
+	// members are the nodes that have not left or died.
+	members []string
 	// running returns what the other running nodes declare. Its Owners are plain names, as in Placement.
 	running func() []store.Declared
 }
 
-func newNaming(d *store.DB, placed []Placed) *naming {
-	n := &naming{db: d, declared: map[string]*declaration{}, retired: retiredIn(placed)}
+// newNaming returns the naming of a build. node may be nil.
+func newNaming(d *store.DB, node *banyan.Node, placed []Placed) *naming {
+	n := &naming{db: d, declared: map[string]*declaration{}, names: namesIn(placed), retired: retiredIn(placed)}
+	if node != nil {
+		n.builds = nodelocal.Get[*placehook.Builds](node)
+	}
 	n.running = func() []store.Declared { return nil }
 	for _, x := range unbundled(placed) {
 		switch x := x.(type) {
@@ -94,14 +107,20 @@ func isBuiltinOwner(owner string) bool {
 // checkNames refuses a build that looks as if it had renamed something. It writes nothing: call record once the build
 // has been admitted.
 func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func() error, err error) {
-	n := newNaming(p.store, placed)
+	n := newNaming(p.store, p.node, placed)
 	p.retired = n.retired
 	record = func() error { return nil }
-	if err := n.checkRetired(); err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(n.declared)), savedInDB) {
+	stores := slices.ContainsFunc(slices.Collect(maps.Values(n.declared)), savedInDB) || slices.ContainsFunc(unbundled(placed), isJob)
+	if err := n.checkRetired(); err != nil || !stores {
 		return record, err
 	}
 	n.node = string(p.node.Name())
 	n.roles = slices.Sorted(slices.Values(p.cluster.Self().Roles))
+	for m := range p.cluster.Members() {
+		if !m.State.Over() {
+			n.members = append(n.members, string(m.Name))
+		}
+	}
 	n.running = sync.OnceValue(func() []store.Declared { return p.runningDeclarations(ctx) })
 	if err := p.store.OpenSchemas(ctx); err != nil {
 		return nil, err
@@ -114,7 +133,8 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 		n.own = own
 	}
 	owners := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(n.own.Owners), maps.Keys(n.declared)))))
-	if slices.Equal(owners, n.own.Owners) { // nothing is new
+	names := store.MergeNames(n.own.Names, n.names)
+	if slices.Equal(owners, n.own.Owners) && slices.Equal(names, n.own.Names) { // nothing is new
 		return record, nil
 	}
 	var refused error
@@ -124,16 +144,30 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 		}
 	})
 	record = func() error {
-		return p.store.RecordDeclared(ctx, store.Declared{Node: n.node, Roles: n.roles, Owners: owners})
+		return p.store.RecordDeclared(ctx, store.Declared{Node: n.node, Roles: n.roles, Owners: owners, Names: names})
 	}
 	return record, errors.Join(refused, err)
 }
 
 func savedInDB(d *declaration) bool { return d.saving != unsaved && len(d.stores) == 0 }
 
+func isJob(x Placed) bool {
+	_, ok := x.(interface{ job() *jobType })
+	return ok
+}
+
+// hasOwner reports whether the build has a kind or a process of a name.
+func (n *naming) hasOwner(name string) bool {
+	return n.declared[store.SchemaOwner(name, true)] != nil || n.declared[store.SchemaOwner(name, false)] != nil
+}
+
+func (n *naming) isPeer(other store.Declared) bool {
+	return n.node == "" || slices.Equal(other.Roles, n.roles)
+}
+
 func (n *naming) checkRetired() error {
 	for _, name := range n.retired {
-		if n.declared[store.SchemaOwner(name, true)] != nil || n.declared[store.SchemaOwner(name, false)] != nil {
+		if n.hasOwner(name) {
 			return fmt.Errorf("%q is both declared and retired: remove place.Retire(%[1]q)", name)
 		}
 	}
@@ -167,15 +201,20 @@ func (p *Placer) runningDeclarations(ctx context.Context) (list []store.Declared
 var errUndeclared = errors.New("it has stored states, but this build does not declare it: if that is intended, " +
 	"declare place.Retire")
 
-// eachLacked visits the names with stored states that the build neither declares nor retires. Unless all is set, it
+type lackVisitor func(name string, renamed bool, why error)
+
+// eachLacked visits the names with stored data that the build neither declares nor retires. Unless all is set, it
 // visits none if the build adds nothing.
-func (n *naming) eachLacked(ctx context.Context, all bool, visit func(name string, renamed bool, why error)) error {
+func (n *naming) eachLacked(ctx context.Context, all bool, visit lackVisitor) error {
 	known, err := n.db.Owners(ctx)
 	if err != nil {
 		return err
 	}
 	nodes, err := n.db.AllDeclared(ctx)
 	if err != nil {
+		return err
+	}
+	if err := n.eachLackedName(ctx, all, nodes, visit); err != nil {
 		return err
 	}
 	for _, node := range nodes {
@@ -240,7 +279,7 @@ func renamedError(name string, added []string) error {
 type lack struct {
 	recorded bool // this node has started before
 	own      bool // and has declared the name
-	alike    bool // the state of an added name has all of its fields
+	alike    bool // an added name may be its successor: its state has all of the fields
 
 	runsOnPeer, runsOnOther bool // a running node declares it
 	onPeer, onOther         bool // a node has recorded it
@@ -264,13 +303,12 @@ func (l lack) belongsToOthers() bool {
 
 func (n *naming) describe(ctx context.Context, owner string, added, kept []string, nodes []store.Declared) (lack, error) {
 	l := lack{recorded: n.own.Node != "", own: slices.Contains(n.own.Owners, owner)}
-	isPeer := func(other store.Declared) bool { return n.node == "" || slices.Equal(other.Roles, n.roles) }
 	for _, other := range nodes {
 		has := slices.Contains(other.Owners, owner)
 		missing := func(owner string) bool { return !slices.Contains(other.Owners, owner) }
-		l.onPeer = l.onPeer || has && isPeer(other)
-		l.onOther = l.onOther || has && !isPeer(other)
-		if isPeer(other) && !has && len(kept) > 0 && !slices.ContainsFunc(kept, missing) {
+		l.onPeer = l.onPeer || has && n.isPeer(other)
+		l.onOther = l.onOther || has && !n.isPeer(other)
+		if n.isPeer(other) && !has && len(kept) > 0 && !slices.ContainsFunc(kept, missing) {
 			l.peerLacks = true
 		}
 	}
@@ -278,8 +316,8 @@ func (n *naming) describe(ctx context.Context, owner string, added, kept []strin
 	runs := func(placed string) bool { return placed == name || strings.HasPrefix(placed, name+"/") }
 	for _, other := range n.running() {
 		has := slices.ContainsFunc(other.Owners, runs)
-		l.runsOnPeer = l.runsOnPeer || has && isPeer(other)
-		l.runsOnOther = l.runsOnOther || has && !isPeer(other)
+		l.runsOnPeer = l.runsOnPeer || has && n.isPeer(other)
+		l.runsOnOther = l.runsOnOther || has && !n.isPeer(other)
 	}
 	recorded, err := n.db.Schemas(ctx, store.SchemaKey{Owner: owner, Part: "state"})
 	if err != nil {

@@ -36,8 +36,23 @@ func (r Ref) wrap(operation string, err error) error {
 	if err == nil {
 		return nil
 	}
+	if errors.Is(err, place.ErrNotStarted) {
+		err = notPassedError{r.Workflow, err}
+	}
 	return fmt.Errorf("workflow: %s %.200q: %w", operation, r, err)
 }
+
+// notPassedError replaces the text of a [place.ErrNotStarted], which names the kind of all runs.
+type notPassedError struct {
+	workflow string
+	cause    error
+}
+
+func (e notPassedError) Error() string {
+	return fmt.Sprintf("%v: pass the workflow %.200q to service.Main", place.ErrNotStarted, e.workflow)
+}
+
+func (e notPassedError) Unwrap() error { return e.cause }
 
 func (r Ref) check() error {
 	if r.ID == "" || len(r.ID) > maxID {

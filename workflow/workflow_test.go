@@ -373,7 +373,7 @@ func TestDeploys(t *testing.T) {
 		}), false, "", "a b -bB -aA"},
 		{"removed undo", steps("b"), true, `step "a" must be undone`, "a b -bB -aA"},
 		{"name twice", steps("a", "a"), false, `two steps have the name "a"`, "a b"},
-		{"no workflow", sum, false, `no workflow "flow"`, "a b"},
+		{"no workflow", place.Bundle(sum, place.Retire("flow")), false, `no workflow "flow"`, "a b"},
 		{"panic", build(func(*workflow.Run) error { panic("bug") }), false, "bug", "a b"},
 		{"other kind", build(func(r *workflow.Run) error { return workflow.Sleep(r, "a", 0) }), false, "was a step", "a b"},
 		{"other type", build(func(r *workflow.Run) error {

@@ -25,13 +25,13 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 			s.redeclareOn(node, homeless, place.Retire("dropped"))
 		}
 		pass(15 * time.Second)
-		for _, want := range []string{
-			`WARN msg="cron job is waiting: no node has its role or zone"`, "job=homeless",
-			`WARN msg="cron job skipped: this build retires it"`, "banyan_jobs/cron/dropped",
-		} {
+		for _, want := range []string{`WARN msg="cron job is waiting: no node has its role or zone"`, "job=homeless"} {
 			if log.count(want) == 0 {
 				t.Errorf("the log lacks %s:\n%s", want, &log.text)
 			}
+		}
+		if log.count("job=dropped") > 0 {
+			t.Errorf("a retired Cron is logged:\n%s", &log.text)
 		}
 	}, log.option(), homeless, declare("dropped"))
 }

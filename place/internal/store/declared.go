@@ -3,10 +3,12 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
@@ -18,6 +20,24 @@ type Declared struct {
 	Node   string   `json:"node"`
 	Roles  []string `json:"roles,omitempty"`  // sorted
 	Owners []string `json:"owners,omitempty"` // sorted; see SchemaOwner
+	Names  []Name   `json:"names,omitempty"`  // as MergeNames returns them
+}
+
+// Name is a stored name that owns no states, such as that of a job type.
+type Name struct {
+	Sort string `json:"sort"`
+	Kind string `json:"kind,omitempty"` // of a log or a consumer
+	Log  string `json:"log,omitempty"`  // of a consumer
+	Name string `json:"name"`
+}
+
+// MergeNames returns the sorted union of two lists.
+func MergeNames(a, b []Name) []Name {
+	all := slices.Concat(a, b)
+	slices.SortFunc(all, func(a, b Name) int {
+		return cmp.Or(cmp.Compare(a.Sort, b.Sort), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Log, b.Log), cmp.Compare(a.Name, b.Name))
+	})
+	return slices.Compact(all)
 }
 
 const (

@@ -13,7 +13,18 @@ func TestDeclaredSample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Declared{"shop@a", []string{"web"}, []string{SchemaOwner("cart", true), SchemaOwner("scheduler", false)}}
+	want := Declared{"shop@a", []string{"web"}, []string{SchemaOwner("cart", true), SchemaOwner("scheduler", false)}, nil}
+	if got, err := parseDeclared(Schema{Data: data}); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, %v; want %+v", got, err, want)
+	}
+}
+
+func TestDeclaredNamesSample(t *testing.T) {
+	data, err := os.ReadFile("testdata/declared_names.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := Declared{Node: "shop@a", Names: []Name{{"consumer", "cart", "history", "feed"}, {"job", "", "", "mail"}}}
 	if got, err := parseDeclared(Schema{Data: data}); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}

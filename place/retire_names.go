@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// This file applies the rule of retire.go to the stored names that own no states. It knows only those that a node has
+// recorded, so a name that no build has declared since 116a1a9d is never refused.
+
+// The values of store.Name.Sort.
+const (
+	sortWorkflow = "workflow"
+	sortJob      = "job"
+	sortCron     = "cron"
+	sortLog      = "log"
+	sortConsumer = "consumer"
+)
+
+// workflowPrefix precedes the name of a workflow in that of its job type.
+const workflowPrefix = "workflow/"
+
+// nameSorts has what is stored under a name of each sort, and what a rename would do to that.
+var nameSorts = map[string]struct{ stored, harm string }{
+	sortWorkflow: {"stored runs", "they would not be found, and would get no signals"},
+	sortJob:      {"pending jobs", "they would never run"},
+	sortCron:     {"a stored schedule", "that would wait for ever"},
+	sortLog:      {"stored entries", "the log would read as empty"},
+	sortConsumer: {"a stored position", "all entries would be processed again"},
+}
+
+func (t *jobType) storedName() store.Name {
+	if name, ok := strings.CutPrefix(t.d.name, workflowPrefix); ok {
+		return store.Name{Sort: sortWorkflow, Name: name}
+	}
+	if t.cron != "" {
+		return store.Name{Sort: sortCron, Name: t.d.name}
+	}
+	return store.Name{Sort: sortJob, Name: t.d.name}
+}
+
+// namesIn returns the names that a build declares, in no order.
+func namesIn(placed []Placed) (names []store.Name) {
+	placed = unbundled(placed)
+	for _, x := range placed {
+		switch x := x.(type) {
+		case interface{ job() *jobType }:
+			names = append(names, x.job().storedName())
+		case interface{ kind() *entityKind }:
+			names = append(names, logNames(x.kind().d, placed)...)
+		}
+	}
+	if testing.Testing() { // a test binary has many programs
+		return names
+	}
+	for _, t := range jobTypes.Range { // they run without being passed to Start
+		if name := t.(*jobType).storedName(); name.Sort == sortJob && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// logNames returns the names of the logs of a kind, and of their consumers.
+func logNames(kind *declaration, placed []Placed) (names []store.Name) {
+	for _, l := range kind.logs {
+		names = append(names, store.Name{Sort: sortLog, Kind: kind.name, Name: l.name})
+	}
+	for _, x := range placed {
+		if c, ok := x.(*consumer); ok && slices.Contains(kind.logs, c.log) {
+			names = append(names, store.Name{Sort: sortConsumer, Kind: kind.name, Log: c.log.name, Name: c.d.name})
+		}
+	}
+	return names
+}
+
+// qualified is the argument of Retire for a name that something else has too.
+func qualified(name store.Name) string { return name.Sort + "/" + name.Name }
+
+func isRetired(retired []string, name store.Name) bool {
+	return slices.Contains(retired, name.Name) || slices.Contains(retired, qualified(name))
+}
+
+func isRetiredCron(retired []string, name string) bool {
+	return isRetired(retired, store.Name{Sort: sortCron, Name: name})
+}
+
+// lacks reports whether the build neither has nor retires a name. What it lacks as a whole has no parts to lack.
+func (n *naming) lacks(name store.Name) bool {
+	if slices.Contains(n.names, name) || isRetired(n.retired, name) {
+		return false
+	}
+	switch name.Sort {
+	case sortJob:
+		_, defined := jobTypes.Load(name.Name)
+		isCron := slices.Contains(n.names, store.Name{Sort: sortCron, Name: name.Name})
+		return !isCron && (!defined || n.builds.Hides(name.Name))
+	case sortLog:
+		return n.declared[store.SchemaOwner(name.Kind, true)] != nil
+	case sortConsumer:
+		return slices.Contains(n.names, store.Name{Sort: sortLog, Kind: name.Kind, Name: name.Log})
+	}
+	return true
+}
+
+// eachLackedName is eachLacked for the names of this file.
+func (n *naming) eachLackedName(ctx context.Context, all bool, nodes []store.Declared, visit lackVisitor) error {
+	var known []store.Name
+	for _, node := range nodes {
+		known = store.MergeNames(known, node.Names)
+	}
+	for _, name := range known {
+		var added []string // in its place
+		for _, other := range n.names {
+			if other.Sort == name.Sort && other.Kind == name.Kind && other.Log == name.Log && !slices.Contains(known, other) {
+				added = append(added, fmt.Sprintf("%q", other.Name))
+			}
+		}
+		if !n.lacks(name) {
+			continue
+		}
+		renamed := len(added) > 0 && !n.describeName(name, known, nodes).belongsToOthers()
+		if !renamed && !all {
+			continue
+		}
+		used, err := n.isUsed(ctx, name)
+		if err != nil {
+			return err
+		}
+		if used {
+			visit(name.Name, renamed, n.lackedNameError(name, added, renamed))
+		}
+	}
+	return nil
+}
+
+func (n *naming) lackedNameError(name store.Name, added []string, renamed bool) error {
+	what, retire, sort := name.Sort, name.Name, nameSorts[name.Sort]
+	if name.Kind != "" {
+		what += fmt.Sprintf(" of kind %q", name.Kind)
+	}
+	if n.hasOwner(retire) {
+		retire = qualified(name)
+	}
+	if !renamed {
+		return fmt.Errorf("the %s has %s, but this build does not declare it: if that is intended, declare place.Retire(%q)",
+			what, sort.stored, retire)
+	}
+	slices.Sort(added)
+	return fmt.Errorf("the %s has %s, and this build lacks it but adds %s: after a rename %s, so keep the old name, "+
+		"or declare place.Retire(%q), which deletes nothing", what, sort.stored, strings.Join(added, ", "), sort.harm, retire)
+}
+
+// describeName is describe for a name that is one of known.
+func (n *naming) describeName(name store.Name, known []store.Name, nodes []store.Declared) lack {
+	l := lack{recorded: n.own.Node != "", own: slices.Contains(n.own.Names, name)}
+	// Any node that holds a shard needs all workflows, logs and consumers of its kind.
+	l.alike = name.Sort != sortJob && name.Sort != sortCron
+	kept := slices.DeleteFunc(slices.Clone(n.names), func(name store.Name) bool { return !slices.Contains(known, name) })
+	for _, other := range nodes {
+		has, peer := slices.Contains(other.Names, name), n.isPeer(other)
+		runs := has && other.Node != n.node && slices.Contains(n.members, other.Node)
+		l.onPeer, l.runsOnPeer = l.onPeer || has && peer, l.runsOnPeer || runs && peer
+		l.onOther, l.runsOnOther = l.onOther || has && !peer, l.runsOnOther || runs && !peer
+		missing := func(name store.Name) bool { return !slices.Contains(other.Names, name) }
+		if peer && !has && len(kept) > 0 && !slices.ContainsFunc(kept, missing) {
+			l.peerLacks = true
+		}
+	}
+	return l
+}
+
+// isUsed reports whether something is stored under a name.
+func (n *naming) isUsed(ctx context.Context, name store.Name) (used bool, err error) {
+	switch name.Sort {
+	case sortWorkflow: // a finished run counts too: it keeps its id from starting again
+		return n.db.HasKeys(ctx, runKind, name.Name+"/", name.Name+string('/'+1))
+	case sortCron:
+		key := deskKey("cron", name.Name)
+		return n.db.HasKeys(ctx, deskKind, key, key+"\x00")
+	case sortLog:
+		return n.db.HasLogEntries(ctx, name.Kind, name.Name)
+	case sortConsumer:
+		return n.db.HasBookmark(ctx, name.Kind, store.Consumer{Log: name.Log, Name: name.Name})
+	case sortJob:
+		if n.node != "" { // a start cannot wait for a scan of the database
+			return n.db.HasJobs(ctx, name.Name)
+		}
+		err = n.db.AllWork(ctx, func(string, []store.Reminder) {}, func(i store.Item) {
+			used = used || i.To == "" && i.Name == name.Name
+		})
+	}
+	return used, err
+}
