@@ -36,6 +36,22 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 	}, log.option(), homeless, declare("dropped"))
 }
 
+func TestCronRetiredInClusterWithRolesIsAWarning(t *testing.T) {
+	var ran events
+	other := ran.job("other")
+	dropped := place.Cron("dropped", "@every 10s", func(context.Context, time.Time) error { return nil })
+	log := &logText{}
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(15 * time.Second)
+		must(t, c.Update(0, other, place.Retire("dropped")))
+		must(t, c.Update(c.AddWithRoles("worker"), other, place.Retire("dropped")))
+		c.Pass(30 * time.Second)
+		if want := `WARN msg="cron job skipped: this build retires it"`; log.count(want) == 0 {
+			t.Errorf("the log lacks %s:\n%s", want, &log.text)
+		}
+	}, log.option(), other, dropped)
+}
+
 func TestAttemptedCronOccurrenceIsNotReplaced(t *testing.T) {
 	for name, opts := range map[string][]place.JobOption{"default": nil, "interruptible": {place.Interruptible()}} {
 		var mu sync.Mutex

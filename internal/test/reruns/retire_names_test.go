@@ -127,7 +127,8 @@ func TestRenamedConsumerIsRefused(t *testing.T) {
 }
 
 func TestRenamedRuleAdmitsOrdinaryBuilds(t *testing.T) {
-	mail, unused, added, other := idleJob("mail_stock"), idleJob("unused"), idleJob("added"), idleJob("other")
+	mail, unused := idleJob("mail_stock"), idleJob("unused")
+	added, other := idleJob("added"), idleJob("other")
 	flow, canary := sleeper("flow"), sleeper("canary")
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, mail.Enqueue(c.On(0), 1, place.After(time.Hour)))
@@ -181,7 +182,9 @@ func TestUnexportedFieldInAnInterfaceIsNoOutage(t *testing.T) {
 	type hidden struct{ items int }
 	shelves := kindOf[shelf]("shelf")
 	routes := func(*service.Service) http.Handler {
-		return service.Handle(func(r *http.Request) (int, error) { return banyan.Call(r.Context(), shelves.Of("a"), boxedStock{hidden{1}}) })
+		return service.Handle(func(r *http.Request) (int, error) {
+			return banyan.Call(r.Context(), shelves.Of("a"), boxedStock{hidden{1}})
+		})
 	}
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		answers := map[int]int{}
