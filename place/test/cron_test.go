@@ -25,15 +25,31 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 			s.redeclareOn(node, homeless, place.Retire("dropped"))
 		}
 		pass(15 * time.Second)
-		for _, want := range []string{
-			`WARN msg="cron job is waiting: no node has its role or zone"`, "job=homeless",
-			`WARN msg="cron job skipped: this build retires it"`, "banyan_jobs/cron/dropped",
-		} {
+		for _, want := range []string{`WARN msg="cron job is waiting: no node has its role or zone"`, "job=homeless"} {
 			if log.count(want) == 0 {
 				t.Errorf("the log lacks %s:\n%s", want, &log.text)
 			}
 		}
+		if log.count("job=dropped") > 0 {
+			t.Errorf("a retired Cron is logged:\n%s", &log.text)
+		}
 	}, log.option(), homeless, declare("dropped"))
+}
+
+func TestCronRetiredInClusterWithRolesIsAWarning(t *testing.T) {
+	var ran events
+	other := ran.job("other")
+	dropped := place.Cron("dropped", "@every 10s", func(context.Context, time.Time) error { return nil })
+	log := &logText{}
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		c.Pass(15 * time.Second)
+		must(t, c.Update(0, other, place.Retire("dropped")))
+		must(t, c.Update(c.AddWithRoles("worker"), other, place.Retire("dropped")))
+		c.Pass(30 * time.Second)
+		if want := `WARN msg="cron job skipped: this build retires it"`; log.count(want) == 0 {
+			t.Errorf("the log lacks %s:\n%s", want, &log.text)
+		}
+	}, log.option(), other, dropped)
 }
 
 func TestAttemptedCronOccurrenceIsNotReplaced(t *testing.T) {
