@@ -57,7 +57,7 @@ func analyze(w *world, final *snapshot) []Violation {
 	}
 	for _, check := range []func(){
 		a.checkCommits, a.checkChains, a.checkOnce, a.checkCharges, a.checkEffects, a.checkPostOrder, a.checkSeats,
-		a.checkRuns, a.checkRates, a.checkCron, a.checkInterrupts,
+		a.checkRuns, a.checkRates, a.checkCron, a.checkOccurrences, a.checkInterrupts,
 		a.checkReads, a.checkQueries, a.checkLogs, a.checkGaps,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
@@ -272,16 +272,6 @@ func (a *analysis) checkCharges() {
 		}
 		a.report(chargedTwice, facts, "the provider has charged for %s at %v with the key %s, and at %v with %s",
 			t, charges[0].at, charges[0].key, charges[1].at, charges[1].key)
-	}
-}
-
-// checkCron checks that the cron job still runs.
-func (a *analysis) checkCron() {
-	const overdue = 70 * second
-	if a.plan.uses[payout] && a.lastPayout < a.fixedAt && now() > a.fixedAt+overdue {
-		a.report(neverHappened, append(slices.Clone(a.deletedBuiltins), payout), "the cron job has not run since %v", a.lastPayout)
-	} else if a.plan.uses[payout] && a.lastPayout < a.fixedAt {
-		a.report(workRemains, nil, "the cron job is not due yet")
 	}
 }
 

@@ -211,6 +211,31 @@ var injectedBugs = map[string]injectedBug{
 		"a.calls.storedReceipt(ctx, s.receiptID(), s)", `a.calls.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
 		having(1, rerun(func(op *Op) bool { return op.Do == Erase })), stateVanished),
 
+	// Timers, constructors and the work of deleted entities.
+	"failed-turn-starts-its-timer": bug("place/activation_timers.go",
+		"if !a.d.saving.gated() || !a.open", "if BUG || !a.d.saving.gated() || !a.open",
+		nil, uncommittedCause),
+	"read-releases-work-of-constructor": bug("place/activation_opening.go",
+		"if !writes {", "if !writes && !BUG {",
+		nil, uncommittedCause, stateDiffers),
+	"wake-up-repeats-work-of-constructor": bug("place/post.go",
+		"addedBefore := a.inConstructor()", "addedBefore := !BUG && a.inConstructor()",
+		nil, tookEffectTwice, chargedTwice),
+	"own-post-recreates-entity": bug("place/post.go",
+		"item.IfExists = a.isOwnWork(item)", "item.IfExists = !BUG && a.isOwnWork(item)",
+		nil, stateDiffers, deletionIgnored),
+
+	// Schedules and releases.
+	"next-occurrence-replaces-retry": bug("place/job_desk.go",
+		"return job.Doubt == store.InDoubt &&", "return !BUG && job.Doubt == store.InDoubt &&",
+		nil, neverHappened),
+	"changed-index-is-not-rebuilt": bug("place/index_change.go",
+		"if generation == 0 {", "if generation == 0 || BUG {",
+		nil, wrongQuery),
+	"retirement-is-ignored": bug("place/retire.go",
+		"|| slices.Contains(n.retired, name)", "|| !BUG && slices.Contains(n.retired, name)",
+		nil, nodeDown),
+
 	"stand-in-ignores-record": bug("place/shard_standin.go",
 		"if err != nil || record.Exists {", "if err != nil || record.Exists && !BUG {",
 		func(s *Scenario) bool { return s.AbsentReads }, stateDiffers),

@@ -39,8 +39,10 @@ type build struct {
 	lockers   *place.Kind[*locker]        // likewise
 	sockets   *registry.Registry[*socket] // likewise
 	tills     *place.Kind[*till]          // likewise
+	vouchers  *place.Kind[*voucher]       // likewise, and in a build that is Retired
 	accounts  accounts
 	meterBuild
+	memberBuild
 }
 
 // accounts has what only the kind "account" has, without its types.
@@ -131,6 +133,12 @@ func (w *world) declare(spec Build) *build {
 	if w.scenario.Devices {
 		b.declareDevices(w.scenario)
 	}
+	if w.scenario.Members {
+		b.declareMembers(w.scenario)
+	}
+	if w.plan.retires {
+		b.declareVouchers()
+	}
 	return b
 }
 
@@ -175,7 +183,7 @@ func declareIndexes[F fields[F]](w *world, b *build) (list []place.Option) {
 		name = "seat2"
 	}
 	b.accounts.bySeat = place.Unique(name, func(s *Rich[F]) (int, bool) { return s.Seat, s.Seat != 0 })
-	b.accounts.bySum = place.Index("sum", func(s *Rich[F]) (int, bool) { return s.Sum, s.Sum > 0 })
+	b.accounts.bySum = sumIndex[F](b)
 	byTurns := place.IndexBy("turns",
 		place.Where(func(s *Rich[F]) bool { return s.Turns > 0 }),
 		place.Asc(func(s *Rich[F]) int { return s.Turns }),

@@ -34,6 +34,7 @@ func (w *world) checkCarried(e *execution, got string) {
 	// Self.Context has no values, and neither has the self of a process that a pause has cost its lease.
 	mayLack := slices.ContainsFunc(lineage, func(op *Op) bool { return op.Via != ViaSelf }) || !w.unharmed(e.period.from, now())
 	mayLack = mayLack || slices.ContainsFunc(lineage, func(op *Op) bool { return op.Do == Append }) // nor has a batch
+	mayLack = mayLack || slices.ContainsFunc(lineage, func(op *Op) bool { return op.Do == Timer })  // or a timer
 	if w.scenario.Carries && got != want && (got != "" || !mayLack) {
 		w.fail(stateDiffers, append(w.factsOf(e.token), "context value"), "%v has the context value %q, want %q", e, got, want)
 	}

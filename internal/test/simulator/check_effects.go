@@ -30,6 +30,8 @@ func (a *analysis) checkEffects() {
 			a.checkAnswer(e)
 		case Cast:
 			a.checkCast(e)
+		case Timer:
+			a.checkTimer(e)
 		case Post, Remind, Enqueue:
 			a.checkScheduled(e)
 		case Answer:

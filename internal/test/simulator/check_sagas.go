@@ -122,9 +122,11 @@ func (a *analysis) checkEntryIDs() {
 }
 
 // hasFixedPosition is false below a repeating reminder, whose rounds are other occurrences after a restore, and below a
-// cast, which has no id.
+// cast or a timer, which has no id.
 func (p *plan) hasFixedPosition(op *Op) bool {
-	return !slices.ContainsFunc(p.lineage(op), func(above *Op) bool { return above.repeats() || above.Do == Cast })
+	return !slices.ContainsFunc(p.lineage(op), func(above *Op) bool {
+		return above.repeats() || above.Do == Cast || above.Do == Timer
+	})
 }
 
 // signalJam returns for how long a run that has too many unread signals may put off a timeout. mu must be held.

@@ -314,6 +314,8 @@ func (a actor) changeOwn(e *effect, m Message) error {
 	switch op.Do {
 	case Remind:
 		return b.processes[declarationOf(a.execution.process)].remind(a.self, nameOf(op, m.Token), op, m)
+	case Timer:
+		b.processes[declarationOf(a.execution.process)].castAfter(a.self, op.Wait, m)
 	case Append:
 		return a.appendEntry(e, m)
 	case Edit:

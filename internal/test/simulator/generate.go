@@ -79,7 +79,7 @@ func Generate(seed uint64) *Scenario {
 	g.delaySomePrograms()
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.
-	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
+	if g.oneIn(4) && !s.Alarms && !s.sets(payout, cronOption) && !s.shiftsClocks() {
 		s.Age = pick(g, 3*hour, 26*hour)
 		if s.Engine && !g.oneIn(4) { // the renewals of its leases are not skipped
 			s.Age = 3 * hour
@@ -100,6 +100,10 @@ func Generate(seed uint64) *Scenario {
 	g.addUnordered()
 	g.addKeys()
 	g.addPremises()
+	g.addTimers()
+	g.addCronFailures()
+	g.addReleases()
+	s.Members = g.oneIn(2)
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s
 }
@@ -247,6 +251,6 @@ func (g *generator) addSettings() {
 		set(name, keepOption, 0, 90*minute)
 	}
 	if g.oneIn(2) {
-		set(payout, "Cron", 0, 0)
+		set(payout, cronOption, 0, 0)
 	}
 }

@@ -20,6 +20,8 @@ type history struct {
 	charges     map[token][]providerCharge
 	chargedKeys map[string]token
 	lastPayout  Duration
+	occurrences map[token]*occurrence
+	memberships map[string]membership // by key
 
 	reads    []read
 	probes   []probe
@@ -84,6 +86,8 @@ func newHistory() history {
 		received:          map[token]token{},
 		firstDue:          map[*Op]Duration{},
 		tillPayments:      map[string][]string{},
+		occurrences:       map[token]*occurrence{},
+		memberships:       map[string]membership{},
 		deadLetters:       map[string]deadLetter{},
 		reported:          map[string]int{},
 		edited:            map[string]bool{},

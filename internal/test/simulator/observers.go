@@ -56,6 +56,9 @@ func (w *world) startObservers() *observers {
 	if w.scenario.Devices {
 		o.startDevices()
 	}
+	if w.scenario.Members {
+		o.startMembers()
+	}
 	if w.scenario.Shifts {
 		o.startShifts()
 	}

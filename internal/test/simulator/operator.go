@@ -320,6 +320,7 @@ func (o operator) treatDeadLetters(discard bool) error {
 		if match := tokenInJSON.FindStringSubmatch(l.JSON); match != nil {
 			seen.token = token(match[1])
 		}
+		seen.token = cmp.Or(seen.token, tokenOfOccurrence(l))
 		if l.Name == jobType(consumer) {
 			o.locked(func() { seen.token = o.tokenOfHeld(l) })
 		}

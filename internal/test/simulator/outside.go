@@ -5,9 +5,7 @@ package simulator
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"time"
 
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
@@ -123,19 +121,6 @@ func (n *node) recordCommit(id int) error {
 	n.w.locked(func() {
 		n.w.confirm(id, byMessage)
 		n.w.execution(id).recorded = true
-	})
-	return nil
-}
-
-// payOut is the cron job. Its tokens have no op.
-func (n *node) payOut(ctx context.Context, at time.Time) error {
-	if err := n.enter(); err != nil {
-		return err
-	}
-	t := token(fmt.Sprint(payout, at.UTC().Format("-15:04")))
-	n.w.locked(func() {
-		n.w.chargeProvider(t, place.JobID(ctx))
-		n.w.lastPayout = now()
 	})
 	return nil
 }

@@ -46,8 +46,8 @@ type plan struct {
 	uses map[string]bool
 	// processes has the addresses that messages go to. The volatile ones may lose their state on purpose, so their
 	// turns also report their commits by a job.
-	processes, volatile               map[string]bool
-	claims, retypes, novel, transacts bool
+	processes, volatile                        map[string]bool
+	claims, retypes, retires, novel, transacts bool
 }
 
 func newPlan(s *Scenario) *plan {
@@ -73,6 +73,7 @@ func newPlan(s *Scenario) *plan {
 	}
 	for a := range s.actions() {
 		p.retypes = p.retypes || a.Build.Shape == Retyped
+		p.retires = p.retires || a.Build.Retired
 		if a.Do == deleteCommand {
 			p.volatile[a.On] = true
 		}
@@ -84,7 +85,7 @@ func newPlan(s *Scenario) *plan {
 		}
 	}
 	p.uses[record] = len(p.volatile) > 0
-	p.uses[payout] = s.sets(payout, "Cron")
+	p.uses[payout] = s.sets(payout, cronOption)
 	p.uses[consumer] = p.uses[journal]
 	return p
 }
@@ -142,7 +143,7 @@ func (p *plan) hostOf(op *Op) string {
 	switch {
 	case op == nil:
 		return ""
-	case op.Do == Remind:
+	case op.Do == Remind || op.Do == Timer:
 		return p.senderOf(op)
 	case op.Do == Answer:
 		return p.senderOf(p.parents[op.ID])

@@ -75,6 +75,7 @@ type process interface {
 	post(ctx context.Context, key string, m Message, opts ...place.PostOption) error
 	postTx(tx *db.Tx, key string, m Message, opts ...place.PostOption) error
 	remind(self *banyan.Self, name string, op *Op, m Message) error
+	castAfter(self *banyan.Self, delay Duration, m Message)
 	answer(ctx context.Context, m Message) error
 	callStep(r *workflow.Run, name, key string, m Message, opts ...workflow.StepOption) (Reply, error)
 	undoCall(key string, m Message, opts ...workflow.StepOption) workflow.StepOption
@@ -151,6 +152,10 @@ func (p typedProcess[S, E]) remind(self *banyan.Self, name string, op *Op, m Mes
 		return place.RemindEvery(self, name, max(op.Wait, second).std(), message)
 	}
 	return place.Remind(self, name, time.Now().Add(op.Wait.std()), message)
+}
+
+func (p typedProcess[S, E]) castAfter(self *banyan.Self, delay Duration, m Message) {
+	banyan.CastAfter(self, delay.std(), note[S, E]{m, p.header})
 }
 
 func (p typedProcess[S, E]) answer(ctx context.Context, m Message) error {

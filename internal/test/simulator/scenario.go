@@ -31,6 +31,8 @@ type Scenario struct {
 	Devices bool `json:"devices,omitempty"`
 	// Shifts adds a table that a roster follows.
 	Shifts bool `json:"shifts,omitempty"`
+	// Members adds an observer of entities whose constructor adds work.
+	Members bool `json:"members,omitempty"`
 	// Carries declares a context value and an interceptor, with which messages take other paths.
 	Carries  bool      `json:"carries,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`
@@ -61,6 +63,9 @@ type Build struct {
 	// Renamed gives the unique index another name, and Revised gives workflows their steps with the flag "revised".
 	Renamed bool `json:"renamed,omitempty"`
 	Revised bool `json:"revised,omitempty"`
+	// Reindexed changes the function of an index, and Retired replaces a kind. The first build is not Retired.
+	Reindexed bool `json:"reindexed,omitempty"`
+	Retired   bool `json:"retired,omitempty"`
 }
 
 // Shape selects the fields of states, messages and log entries.
@@ -127,6 +132,7 @@ const (
 // Effects of turns only.
 const (
 	Remind Verb = "remind"
+	Timer  Verb = "timer" // banyan.CastAfter
 	Append Verb = "append"
 	Edit   Verb = "edit"   // replaces the entry whose cursor the state has, or with the Value 0 deletes it
 	Claim  Verb = "claim"  // takes a unique value, or gives it up with 0

@@ -36,6 +36,9 @@ func (s *Scenario) String() string {
 	if s.Devices {
 		fmt.Fprintln(&b, "a device reconnects, and rents a locker")
 	}
+	if s.Members {
+		fmt.Fprintln(&b, "constructors add work")
+	}
 	if s.Shifts {
 		fmt.Fprintln(&b, "a roster follows a table")
 	}
@@ -62,6 +65,8 @@ func (b Build) describe() string {
 	var w words
 	w.addIf(b.Shape != Original, "%s", b.Shape)
 	w.addIf(b.Renamed, "unique index renamed")
+	w.addIf(b.Reindexed, "index function changed")
+	w.addIf(b.Retired, "kind retired")
 	w.addIf(b.Revised, "workflows revised")
 	w.addIf(len(b.Without) > 0, "without %s", strings.Join(b.Without, " and "))
 	if len(w) == 0 {

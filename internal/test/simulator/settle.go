@@ -143,6 +143,7 @@ func (w *world) completeBuilds() {
 	members := w.members()
 	target := w.nodeOn(members[0]).build.Build
 	target.Without = nil
+	target.Retired = false
 	if target.incomplete(w.plan) {
 		target.Shape = Wider
 	}
@@ -188,6 +189,9 @@ func (w *world) progress(found []Violation) (count int, due Duration) {
 		if slices.ContainsFunc(list, (*execution).succeeded) {
 			count += 1 << 16
 		}
+	}
+	for _, o := range w.occurrences {
+		count += o.failures << 8
 	}
 	for _, e := range w.effects {
 		if len(w.byToken[e.token]) == 0 && e.op.Do != Await {

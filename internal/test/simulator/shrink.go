@@ -21,6 +21,7 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		k.try(func(s *Scenario) { s.Alarms = false })
 		k.try(func(s *Scenario) { s.AbsentReads = false })
 		k.try(func(s *Scenario) { s.Devices = false })
+		k.try(func(s *Scenario) { s.Members = false })
 		k.try(func(s *Scenario) { s.Shifts = false })
 		k.try(func(s *Scenario) { s.Carries = false })
 		k.apply(stepRemovals)
@@ -206,6 +207,8 @@ func simplifications(s *Scenario) (edits []edit) {
 			func(b *Build) { b.Without = nil },
 			func(b *Build) { b.Renamed = false },
 			func(b *Build) { b.Revised = false },
+			func(b *Build) { b.Reindexed = false },
+			func(b *Build) { b.Retired = false },
 		} {
 			edits = append(edits, func(s *Scenario) {
 				if i := slices.IndexFunc(s.Steps, step.same); i >= 0 {

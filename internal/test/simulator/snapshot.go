@@ -134,7 +134,9 @@ func (o operator) querySums(s *snapshot) error {
 		return err
 	}
 	for _, hit := range all {
-		s.sums[hit.Key] += hit.Value // a key that is listed twice gets a wrong sum
+		if sum := o.node.build.sumOf(hit.Value); sum != 0 || !o.node.build.Reindexed {
+			s.sums[hit.Key] += sum // a key that is listed twice gets a wrong sum
+		}
 	}
 	if len(all) == 0 {
 		return nil

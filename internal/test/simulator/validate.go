@@ -13,7 +13,7 @@ import (
 // The words of a scenario. TestEverythingIsGenerated checks that the generator uses each.
 var (
 	clientVerbs = []Verb{Call, Cast, Post, Enqueue, Erase, Revoke, Start, Signal, Cancel}
-	turnVerbs   = slices.Concat(clientVerbs, []Verb{Remind, Append, Edit, Claim, Put, Delete})
+	turnVerbs   = slices.Concat(clientVerbs, []Verb{Remind, Timer, Append, Edit, Claim, Put, Delete})
 	jobVerbs    = slices.Concat(clientVerbs, []Verb{Answer})
 	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
@@ -33,10 +33,13 @@ func (s *Scenario) validate() error {
 	if s.Nodes < 3 {
 		errs = append(errs, fmt.Errorf("invalid number of nodes %d: use 3 or more", s.Nodes))
 	}
+	if s.First.Retired {
+		errs = append(errs, errors.New("the first build has nothing to retire"))
+	}
 	errs = append(errs, oneOf("shape", s.First.Shape, allShapes))
 	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, consumer, mail, charge, payout, order, parcel, runsKind, jobsKind)
 	for _, setting := range s.Settings {
-		known := append(optionNames(), keepOption, "Cron")
+		known := append(optionNames(), keepOption, cronOption)
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))
 		if first, _ := s.setting(setting.On, setting.Option); first != setting { // place.Start would refuse it
 			errs = append(errs, fmt.Errorf("%s has the option %s twice", setting.On, setting.Option))
@@ -103,7 +106,7 @@ func (o *Op) validate(verbs []Verb, ids map[int]bool) error {
 
 func (o *Op) bodyVerbs() []Verb {
 	switch o.Do {
-	case Call, Cast, Post, Remind, Answer:
+	case Call, Cast, Post, Remind, Timer, Answer:
 		return turnVerbs
 	case Enqueue:
 		return jobVerbs

@@ -163,6 +163,11 @@ func (w *world) startDB(ctx context.Context, number int, node *banyan.Node, o db
 
 // run takes the steps, applies the remedies, and asks the oracles.
 func (w *world) run() []Violation {
+	if w.plan.retires {
+		if err := w.issueVoucher(); err != nil {
+			return []Violation{violation(noAnswer, []string{voucherKind}, "%v", err)}
+		}
+	}
 	w.cluster.Pass(-now().std())
 	observers := w.startObservers()
 	for _, step := range w.scenario.Steps {
@@ -180,6 +185,12 @@ func (w *world) run() []Violation {
 	}
 	if w.scenario.Devices && len(found) == 0 {
 		found = w.awaitTills()
+	}
+	if w.scenario.Members && len(found) == 0 {
+		found = w.awaitMembers()
+	}
+	if w.plan.retires && len(found) == 0 {
+		found = w.checkVoucher()
 	}
 	if w.plan.uses[order] && len(found) == 0 {
 		found = w.checkFind()
