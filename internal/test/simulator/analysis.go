@@ -62,7 +62,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays, a.checkNoFalseLoss,
 		a.checkTransactions, a.checkRounds, a.checkNewIDs, a.checkDeadlines, a.checkFailureReports, a.checkUndoAlarm,
-		a.checkPremises,
+		a.checkPremises, a.checkCastOrder,
 	} {
 		check()
 	}

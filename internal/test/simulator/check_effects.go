@@ -161,7 +161,7 @@ func (a *analysis) checkAnswer(e *effect) {
 }
 
 func (a *analysis) checkCast(e *effect) {
-	if isStoredCast(e) {
+	if a.plan.isStoredCast(e.op) {
 		a.checkScheduled(e)
 		return
 	}
@@ -170,15 +170,6 @@ func (a *analysis) checkCast(e *effect) {
 	if !arrived && !a.plan.volatile[e.to] && !a.mayBeAbsent(e) && a.calm(e.period.from, e.period.to+recovery) {
 		a.report(castLost, a.factsOf(e.token), "%v has not arrived", e)
 	}
-}
-
-// isStoredCast reports whether an effect is a cast that its turn stores as a post.
-func isStoredCast(e *effect) bool {
-	if e.op.Do != Cast || !e.bound {
-		return false
-	}
-	sender := traitsOf(e.by.process)
-	return sender.durable && sender.atomic && traitsOf(e.to).posts
 }
 
 // happened reports whether the work for a token has ended well.
@@ -191,7 +182,7 @@ func (a *analysis) happened(t token) bool {
 	})
 }
 
-// checkScheduled checks a post, a reminder or a job: it happens, on time, unless something has called it off.
+// checkScheduled checks a post, a stored cast, a reminder or a job: it happens, on time, unless it is called off.
 func (a *analysis) checkScheduled(e *effect) {
 	due := e.period.from + e.op.Wait
 	if e.op.has(Cron) {
@@ -242,7 +233,7 @@ func (a *analysis) checkScheduled(e *effect) {
 }
 
 // outlivesSender reports whether work comes back to an entity that may have been deleted or have expired since it has
-// added it. That is so for a post to itself, and for the reply or the failure of a job.
+// added it. That is so for a post or a cast to itself, and for the reply or the failure of a job.
 func (a *analysis) outlivesSender(e *effect) bool {
 	sender := e.by
 	switch {

@@ -199,7 +199,8 @@ func (a actor) message(e *effect) Message {
 	m := Message{Token: e.token, ReadOnly: e.op.has(ReadOnly), Idempotent: e.op.has(Idempotent), IfExists: e.op.has(IfExists)}
 	m.Novel = e.op.has(Novel)
 	// A cast may leave before its turn commits, and the reply of a job has no turn.
-	if e.bound && e.op.Do != Cast && e.op.Do != Answer {
+	early := e.op.Do == Cast && !a.node.w.plan.waitsForCommit(e.op)
+	if e.bound && !early && e.op.Do != Answer {
 		m.From = originOf(a.execution.id)
 		m.Sender = declarationOf(a.execution.process)
 	}

@@ -104,6 +104,7 @@ func Generate(seed uint64) *Scenario {
 	g.addCronFailures()
 	g.addReleases()
 	s.Members = g.oneIn(2)
+	g.addStoredCasts()
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

@@ -170,14 +170,15 @@ func (t *turn) describe() {
 	}
 }
 
-// isOwnWork reports whether a turn handles what an earlier change of its process has added: a post to itself, a
-// reminder, a timer, or the result of a job. mu must be held.
+// isOwnWork reports whether a turn handles what an earlier change of its process has added: a post or a cast to
+// itself, a reminder, a timer, or the result of a job. mu must be held.
 func (w *world) isOwnWork(e *execution) bool {
 	if slices.Contains([]Verb{Remind, Timer, Answer}, e.op.Do) || e.report != nil {
 		return true
 	}
 	sender := w.execution(e.from)
-	return e.op.Do == Post && sender != nil && sender.role == turnRole && sender.process == e.process && sender.changes
+	sent := e.op.Do == Post || e.op.Do == Cast
+	return sent && sender != nil && sender.role == turnRole && sender.process == e.process && sender.changes
 }
 
 func (t *turn) run() (Reply, error) {
