@@ -483,7 +483,11 @@ func (a *activation) release(list []output) {
 	a.mu.Lock()
 	durable, failed := a.durable.seq, a.failed
 	a.mu.Unlock()
+	var handoffs handoffRound
 	for _, o := range list {
+		if o.reply != nil {
+			handoffs.awaitWithheld()
+		}
 		a.stepBeforeSend(o)
 		switch {
 		case o.seq > durable:
@@ -492,10 +496,13 @@ func (a *activation) release(list []output) {
 			o.fail(fmt.Errorf("place: %q: the reply may be stale: %w", a.name, ErrStale))
 		case o.reply != nil:
 			o.reply.Send()
+		case o.stored != nil:
+			handoffs.send(a, o)
 		default:
 			a.sendCast(o)
 		}
 	}
+	handoffs.awaitWithheld()
 	a.mu.Lock()
 	a.releasing = false
 	a.mu.Unlock()

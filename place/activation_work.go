@@ -22,7 +22,7 @@ type turnWork struct {
 	ownWork   bool // an item among the changes needs the process to be stored
 	reserves  bool // it may have set commitState.reserved
 
-	storedCasts castVolume // among activation.pending
+	storedCasts openCasts // among activation.pending
 
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder
@@ -77,7 +77,7 @@ func (w *turnWork) takeChanges() store.Changes {
 	w.changes = store.Changes{}
 	w.itemsSize, w.due, w.numbered = 0, 0, 0
 	w.ownWork = false
-	w.storedCasts = castVolume{}
+	w.storedCasts = openCasts{}
 	return changes
 }
 

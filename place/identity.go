@@ -26,10 +26,12 @@ import (
 //
 //	added by                               the id derives from
 //	a turn, if it is a post                its cause, the receiver, type and name, and its content's rank
+//	a turn, if it is a stored cast         the same, but apart from the posts; see also reidentifyEarly
 //	a turn, if it is a job                 its cause, the type, the name or argument, and its position among equals
 //	other work, or a turn's goroutine      that work, the name or content, and its position among equals
 //	the result of a job                    the id of the job
-//	a client, a cast or a constructor      nothing: no rerun is known to repeat it
+//	a client, a constructor, a read, or    nothing: no rerun is known to repeat it
+//	a cast that is not stored
 //
 // An id is fixed when its work is stored. So nodes of different releases agree on it, whichever has built it.
 
@@ -163,6 +165,27 @@ func (w *turnWork) identify(item *store.Item, content reflect.Value) {
 			w.posts = append(w.posts, rankedPost{sort, message, item.ID})
 		}
 	}
+	c.finishIdentity(item, message)
+}
+
+// identifyCast is identify for a stored cast. The reruns of a caller may read more or less often, and a read is never
+// replayed, so its cause does not identify its casts.
+func (w *turnWork) identifyCast(item *store.Item, content reflect.Value) {
+	c := w.a.cause.Load()
+	if c == nil || w.a.readOnly {
+		item.ID = rand.Text()
+		return
+	}
+	sort, message := digestOf(c.root(), "cast", item.To, item.Key, item.Name, ""), contentOf(content)
+	item.ID = c.added.next(sort)
+	if !c.postponed {
+		w.storedCasts.unranked = append(w.storedCasts.unranked, rankedPost{sort, message, item.ID})
+	}
+	c.finishIdentity(item, message)
+}
+
+// finishIdentity is for an item that has the id of its position. message is the result of contentOf for a post.
+func (c *cause) finishIdentity(item *store.Item, message string) {
 	item.Repeat = c.repeatMark(item, message).Encode()
 	item.Instance = c.instanceOfWork()
 	if c.postponed {
@@ -178,6 +201,7 @@ type rankedPost struct{ sort, content, id string }
 // rankPosts exchanges ids among the posts of one type to one receiver, so that they follow the order of their contents,
 // and not that of a map. A build whose messages have another field usually gives them the same order.
 func (w *turnWork) rankPosts() {
+	w.storedCasts.rank()
 	posts := w.posts
 	w.posts = nil
 	if len(posts) < 2 {
@@ -187,6 +211,33 @@ func (w *turnWork) rankPosts() {
 	for i := range w.changes.Items {
 		byID[w.changes.Items[i].ID] = &w.changes.Items[i].Item
 	}
+	exchangeIDs(posts, byID)
+}
+
+// rank is rankPosts for casts, which may leave the turn earlier.
+func (c *openCasts) rank() {
+	casts := c.unranked
+	c.unranked = nil
+	if len(casts) < 2 {
+		return
+	}
+	byID := map[string]*store.Item{}
+	for _, item := range c.items {
+		byID[item.ID] = item
+	}
+	exchangeIDs(casts, byID)
+}
+
+// reidentifyEarly changes the ids of casts that commit ahead of their turn, in its flush with the given number. A rerun
+// that does not get there may send other casts from the same positions.
+func (c *openCasts) reidentifyEarly(flush int) {
+	c.rank()
+	for _, item := range c.items {
+		item.ID = deriveID(item.ID, "early", strconv.Itoa(flush))
+	}
+}
+
+func exchangeIDs(posts []rankedPost, byID map[string]*store.Item) {
 	posts = slices.DeleteFunc(posts, func(p rankedPost) bool { return byID[p.id] == nil }) // it was refused
 	coldsort.Stable(posts, func(a, b rankedPost) int { return cmp.Compare(a.sort, b.sort) })
 	ranked := slices.Clone(posts)
@@ -274,6 +325,11 @@ func (w *turnWork) reidentifyPostponed(c *cause) {
 	}
 	for i, q := range w.changes.Items { // the row of a name has the id, too
 		w.changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
+	}
+	for _, item := range w.storedCasts.items {
+		if assigned[item.ID] {
+			item.ID = postponedID(item.ID, string(item.Data))
+		}
 	}
 	for i, e := range w.changes.Log {
 		if assigned[e.ID] {

@@ -3,7 +3,9 @@
 package place
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"reflect"
@@ -61,17 +63,67 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 	case !j.matches(fingerprint{found.Digest, found.Detail}):
 		j.renew(found) // or else a later run could make the other call
 		return nil, errDiverged
+	case j.withCasts && a.precedesRestore(found.Outcome):
 	default:
 		j.renew(found)
 		return found.Outcome, nil
 	}
 	if j.withCasts {
-		err = a.commitCasts(intent...)
+		err = j.commitWithCasts(found.Outcome)
 	} else {
 		err = a.calls.awaitReceipt(intent...)
 	}
 	j.begun = err == nil
 	return nil, err
+}
+
+// earlyCasts is the outcome of an entry withCasts. A restore of the key keeps the entry, but may undo the casts at
+// their receivers. So they are sent again, and the receivers decide: see post_repeat.go.
+type earlyCasts struct {
+	restored int64  // of the sender's record
+	instance string // of the casts; that of a call with a key is stored only if its turn completes
+}
+
+func (e earlyCasts) encode() []byte {
+	return append(binary.AppendVarint([]byte{outcomeUnknown}, e.restored), e.instance...)
+}
+
+// parseEarlyCasts reports false for any other outcome, such as that of casts that were not stored.
+func parseEarlyCasts(outcome []byte) (earlyCasts, bool) {
+	data, ok := bytes.CutPrefix(outcome, unknownOutcome)
+	restored, n := binary.Varint(data)
+	if !ok || n <= 0 {
+		return earlyCasts{}, false
+	}
+	return earlyCasts{restored, string(data[n:])}, true
+}
+
+// precedesRestore reports whether an outcome is that of stored casts from before the last restore of the key.
+func (a *activation) precedesRestore(outcome []byte) bool {
+	first, ok := parseEarlyCasts(outcome)
+	return ok && first.restored != a.record.Restored
+}
+
+// commitWithCasts commits an entry withCasts. earlier is the outcome that it replaces, or nil.
+func (j *journalEntry) commitWithCasts(earlier []byte) error {
+	a := j.cause.a
+	entry := earlyCasts{a.record.Restored, j.cause.instanceOfWork()}
+	if first, repeated := parseEarlyCasts(earlier); repeated {
+		entry.instance = first.instance
+		for _, item := range a.work().storedCasts.items {
+			item.Instance = first.instance
+		}
+		a.mu.Lock()
+		a.pending = slices.DeleteFunc(a.pending, func(o output) bool { // their receivers could not recognize them
+			return a.isCastToSaved(o) && (o.stored == nil || store.ParseRepeat(o.stored.item.Repeat).Until == 0)
+		})
+		a.mu.Unlock()
+	}
+	return a.commitCasts(j.number, j.receipts(entry.encode()))
+}
+
+func (a *activation) isCastToSaved(o output) bool {
+	return o.cast != nil && a.tenure.p.placesState(o.to).saved
 }
 
 // renew extends the entry of an earlier run.
@@ -222,13 +274,12 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 // processes if an earlier run has released them.
 func (l *callLedger) dropRepeatedCasts() error {
 	a := l.a
-	toSaved := func(o output) bool { return o.cast != nil && a.tenure.p.placesState(o.to).saved }
 	c := a.cause.Load()
 	if c == nil || !a.asTarget().hasRows() {
 		return nil
 	}
 	a.mu.Lock()
-	early := slices.ContainsFunc(a.pending, toSaved)
+	early := slices.ContainsFunc(a.pending, a.isCastToSaved)
 	a.mu.Unlock()
 	if !early || !c.mayRerun() {
 		return nil
@@ -257,7 +308,7 @@ func (l *callLedger) dropRepeatedCasts() error {
 	}
 	if earlier != nil {
 		a.mu.Lock()
-		a.pending = slices.DeleteFunc(a.pending, toSaved)
+		a.pending = slices.DeleteFunc(a.pending, a.isCastToSaved)
 		a.mu.Unlock()
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/internal/renamed"
 )
 
@@ -41,6 +42,8 @@ type leftNote struct {
 	Carried string `etf:",omitempty"` // a carry.Set
 }
 
+func (n leftNote) isHandoff() bool { return n.Name == handoffName }
+
 func (n leftNote) size() int { return len(n.Data) + len(n.Exact) + len(n.Carried) }
 
 // leftQuery asks for one part of the casts, and acknowledges the parts before it. It may be repeated.
@@ -48,6 +51,8 @@ type leftQuery struct {
 	Child string
 	Part  int
 	Token uint64 // of the asking holder; 0 from builds that do not send it
+	// Protocol is the version of the asking node, or 0 before handoffProtocol.
+	Protocol int `etf:",omitempty"`
 }
 
 // leftNotes is a part. An empty one is the end. From then names a node to ask instead: the asked one was to hold the
@@ -90,6 +95,14 @@ func (b *bundle) isExpired() bool {
 		return time.Since(b.since) > 2*keepLeft
 	}
 	return time.Since(b.since) > keepLeft
+}
+
+// dropHandoffs is for a claimant that would report them as lost. The outboxes of their senders deliver those casts.
+func (b *bundle) dropHandoffs() {
+	for i, part := range b.parts {
+		b.parts[i] = slices.DeleteFunc(part, leftNote.isHandoff)
+	}
+	b.parts = slices.DeleteFunc(b.parts, func(part []leftNote) bool { return len(part) == 0 }) // it would mean the end
 }
 
 // leaveCasts keeps casts, by key, for the holder after t.
@@ -148,6 +161,9 @@ func (e *bundles) part(q leftQuery) []leftNote {
 	for _, b := range e.list[q.Child] {
 		if !b.claimed && q.Part == 0 && (q.Token == 0 || b.token <= q.Token) && !b.isExpired() {
 			b.claimed, b.claimant = true, q.Token
+			if q.Protocol < handoffProtocol {
+				b.dropHandoffs()
+			}
 		}
 		if !b.claimed || b.claimant != q.Token {
 			continue
@@ -234,7 +250,7 @@ func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftoverFunc
 	ctx, left := p.node.Context(p.life), map[string][]banyan.Leftover{}
 	asked := map[banyan.Atom]bool{}
 	for ; len(from) > 0; from = from[1:] {
-		node, q := from[0], &leftQuery{Child: t.name, Token: t.token.Value()}
+		node, q := from[0], &leftQuery{Child: t.name, Token: t.token.Value(), Protocol: protocol.Of(p.node)}
 		if asked[node] {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -177,7 +178,14 @@ func (p *Placer) sendNotes(ctx context.Context, k *entityKind, notes []leftNote)
 		return
 	}
 	// All were of one shard. If that has been split, its successor passes on those of the others.
-	if _, err := banyan.Call(ctx, p.kinds[k].shardOf(notes[0].Key), lateNotes{notes}, banyan.Timeout(patience)); err != nil {
+	shard := p.kinds[k].shardOf(notes[0].Key)
+	if node, held := shard.whereIs(); !held || !takesHandoffs(p.node, node) {
+		notes = slices.DeleteFunc(notes, leftNote.isHandoff)
+	}
+	if len(notes) == 0 {
+		return
+	}
+	if _, err := banyan.Call(ctx, shard, lateNotes{notes}, banyan.Timeout(patience)); err != nil {
 		p.lostLate(entityID{k, notes[0].Key}, len(notes), err)
 	}
 }

@@ -4,13 +4,16 @@ package place
 
 import (
 	"context"
-	"crypto/rand"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -24,7 +27,7 @@ import (
 //  3. The outbox then delivers the post as usual. The receiver's inbox lets only one of the two take effect.
 //
 // A handoff may be lost. So the receiver ignores one whose predecessor it has not had, and a call waits for the outbox:
-// see awaitCasts.
+// see awaitCasts. A node of an earlier release gets no handoff, and the reply waits for the outbox: see handoffRound.
 
 // storedCast is the post of an output.
 type storedCast struct {
@@ -32,6 +35,8 @@ type storedCast struct {
 	outbox *courier
 	parcel *queue.Parcel // nil until it is staged
 	sent   bool          // its handoff has left
+	// withheld says that the node of its receiver is not known to understand a handoff.
+	withheld bool
 }
 
 // endHandoff leaves the post to the outbox. s may be nil.
@@ -63,11 +68,35 @@ func (s *Single[S]) newCast(ctx context.Context, m reflect.Value) (store.Item, e
 }
 
 func (e *Entity[S]) handOff(ctx context.Context, h postHandoff) error {
-	return banyan.Cast(ctx, banyan.Dest[S](e), handoff[S](h))
+	return banyan.Cast(ctx, banyan.Dest[S](handoffDest[S]{e}), handoff[S](h))
 }
 
 func (s *Single[S]) handOff(ctx context.Context, h postHandoff) error {
-	return banyan.Cast(ctx, banyan.Dest[S](s), handoff[S](h))
+	return banyan.Cast(ctx, banyan.Dest[S](handoffDest[S]{s}), handoff[S](h))
+}
+
+// handoffProtocol is the first version of the node protocol that has handoffs.
+const handoffProtocol = protocol.KeepsTypes
+
+// takesHandoffs reports whether peer is known to have handoffProtocol.
+func takesHandoffs(n *banyan.Node, peer banyan.Atom) bool { return hooks.KeepsTypes(n, peer) }
+
+var errNoHandoffs = errors.New("the node of the receiver may not understand a handoff")
+
+// handoffDest is a receiver, unless that runs on a node of an earlier release, which would pass a handoff to TermCast.
+type handoffDest[S any] struct{ banyan.Via[S] }
+
+// Try implements banyan.Via.
+func (d handoffDest[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
+	t, err := d.Via.Try(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	if !takesHandoffs(banyan.NodeOf(ctx), t.Target().PID().Node) {
+		t.End(errNoHandoffs, banyan.Load{})
+		return nil, turn.Verdict{Err: errNoHandoffs}
+	}
+	return t, nil
 }
 
 // storesCasts reports whether the turns of the process store their casts. Any goroutine may call it.
@@ -79,9 +108,10 @@ func (a *activation) StoreCast(later context.Context, dest, message any) (stored
 	if !ok || !to.declared().inRows() || !a.storesCasts() || a.inConstructor() || a.frozen {
 		return false, nil
 	}
-	item, err := to.newCast(later, reflect.ValueOf(message))
+	content := reflect.ValueOf(message)
+	item, err := to.newCast(later, content)
 	if err == nil {
-		err = a.work().addCast(later, to, item)
+		err = a.work().addCast(later, to, item, content)
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: a cast to a saved process is stored with the turn: %w", a.name, err)
@@ -90,10 +120,10 @@ func (a *activation) StoreCast(later context.Context, dest, message any) (stored
 	return true, err
 }
 
-func (w *turnWork) addCast(later context.Context, to castReceiver, item store.Item) error {
+func (w *turnWork) addCast(later context.Context, to castReceiver, item store.Item, content reflect.Value) error {
 	a := w.a
-	item.ID = rand.Text()
 	item.From = a.name
+	w.identifyCast(&item, content)
 	size := item.Size()
 	if !w.fits(size) || a.record.Size()+w.storedCasts.size+size > store.MaxCommit {
 		return fmt.Errorf("%w: the casts, posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: "+
@@ -113,18 +143,23 @@ func (w *turnWork) addCast(later context.Context, to castReceiver, item store.It
 	w.itemsSize += size
 	w.due++
 	w.storedCasts.size += size
-	w.storedCasts.count++
+	w.storedCasts.items = append(w.storedCasts.items, &s.item)
 	return nil
 }
 
-// castVolume measures the stored casts that a turn holds. They also count as its items.
-type castVolume struct{ count, size int }
+// openCasts is the stored casts that a turn holds. They also count as its items.
+type openCasts struct {
+	items    []*store.Item // of the outputs; their ids may change until they are staged
+	unranked []rankedPost
+	size     int
+}
 
-// forgetCasts is called when the casts have left the open turn.
+// forgetCasts is called when the casts leave the open turn, before they are staged.
 func (w *turnWork) forgetCasts() {
+	w.storedCasts.rank()
 	w.itemsSize -= w.storedCasts.size
-	w.due -= w.storedCasts.count
-	w.storedCasts = castVolume{}
+	w.due -= len(w.storedCasts.items)
+	w.storedCasts = openCasts{}
 }
 
 // appendCasts appends the posts of outputs to items. absent says that their sender has not been stored, as for a read
@@ -154,8 +189,10 @@ func (a *activation) holdForHandoff(outputs []output) {
 }
 
 // commitCasts commits the casts of the open turn ahead of it, and returns when they have left. The receipts that tell
-// a rerun of this are in the same commit, so a crash cannot separate the two.
-func (a *activation) commitCasts(receipts ...store.Receipt) error {
+// a rerun of this are in the same commit, so a crash cannot separate the two. flush is their number in the run.
+func (a *activation) commitCasts(flush int, receipts []store.Receipt) error {
+	a.work().storedCasts.reidentifyEarly(flush)
+	a.work().forgetCasts()
 	a.mu.Lock()
 	var casts []output
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
@@ -188,7 +225,42 @@ func (s *storedCast) handOff(ctx context.Context, to castReceiver) error {
 	post.After = position.After
 	err := to.handOff(ctx, postHandoff{post, storedTime(c.p.clock.Now().Add(queue.HandoffLife))})
 	s.sent = err == nil
+	s.withheld = errors.Is(err, errNoHandoffs)
 	return err
+}
+
+// maxHandoffLoss is how long failed handoffs may take before the rest of a round is left to the outbox. Each can take
+// seconds, and the replies of the sender wait behind all of them.
+const maxHandoffLoss = time.Second
+
+// handoffRound is the stored casts among the outputs that are released together.
+type handoffRound struct {
+	lost     time.Duration // spent on handoffs that were not sent
+	withheld []*storedCast // since the last call of awaitWithheld
+}
+
+// send is activation.sendCast for a stored cast.
+func (r *handoffRound) send(a *activation, o output) {
+	if r.lost >= maxHandoffLoss {
+		o.stored.endHandoff()
+		return
+	}
+	began := time.Now()
+	a.sendCast(o)
+	switch {
+	case o.stored.withheld:
+		r.withheld = append(r.withheld, o.stored)
+	case !o.stored.sent:
+		r.lost += time.Since(began)
+	}
+}
+
+// awaitWithheld gives the outbox a moment to deliver the casts that had no handoff, so that a reply does not pass them.
+func (r *handoffRound) awaitWithheld() {
+	for _, s := range r.withheld {
+		s.outbox.AwaitDelivery(s.parcel)
+	}
+	r.withheld = nil
 }
 
 // postHandoff is the copy of a post, without the type of its receiver.
@@ -198,7 +270,10 @@ type postHandoff struct {
 	Expires int64
 }
 
-// handoff is the cast that carries a postHandoff. It is never needed, so a node of an earlier release may drop it.
+// handoffName is the wire name of a handoff.
+const handoffName = "%banyan_handoff"
+
+// handoff is the cast that carries a postHandoff. It is never needed, so it may be dropped.
 type handoff[S any] postHandoff
 
 func (handoff[S]) MessageLabel() string { return "stored cast" }
@@ -264,7 +339,7 @@ func awaitCasts(ctx context.Context, to *declaration, key string, attempt banyan
 	if a == nil || a.standIn != nil || !a.storesCasts() || a.d == to && a.key == key {
 		return nil
 	}
-	if a.work().storedCasts.count > 0 {
+	if len(a.work().storedCasts.items) > 0 {
 		if err := a.Flush(); err != nil {
 			return err
 		}

@@ -94,7 +94,7 @@ type deliverer func(ctx context.Context, key string, m postCall, timeout time.Du
 
 func delivererOf[S any](dest func(key string) banyan.Dest[S]) deliverer {
 	banyan.RegisterCall[delivery[S]]("%banyan_post")
-	banyan.RegisterCast[handoff[S]]("%banyan_handoff")
+	banyan.RegisterCast[handoff[S]](handoffName)
 	return func(ctx context.Context, key string, m postCall, timeout time.Duration) (bool, error) {
 		return banyan.Call(ctx, dest(key), delivery[S]{m}, banyan.Timeout(timeout))
 	}

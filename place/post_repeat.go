@@ -68,7 +68,8 @@ func (l *callLedger) checkRepeat(m postCall) (second bool, receipts []store.Rece
 		Expires: mark.Until,
 		Outcome: append([]byte{outcomeUnknown}, m.Repeat...),
 	}
-	if mark.Restored == 0 && !mark.Unordered {
+	overtakable := mark.Unordered || m.Cast && l.a.machine != nil // later casts pass one that is postponed
+	if mark.Restored == 0 && !overtakable {
 		return false, []store.Receipt{receipt}, nil
 	}
 	found, err := l.findReceipt(receipt.ID, &stamp{})

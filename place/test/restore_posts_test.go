@@ -69,6 +69,12 @@ func (m giroPay) Call(p *giro, self *banyan.Self) (int, error) {
 	switch m.By {
 	case "job":
 		return p.Cents, giroJob.Add(self, m.Cents)
+	case "cast":
+		return p.Cents, banyan.Cast(self, giros.Of("payee"), credit)
+	case "early cast":
+		err := banyan.Cast(self, giros.Of("payee"), credit)
+		_, callErr := banyan.Call(self, giros.Of("bystander"), giroAdd{})
+		return p.Cents, errors.Join(err, callErr)
 	case "delayed post":
 		return p.Cents, place.Post(self, giros.Of("payee"), credit, place.After(time.Minute))
 	}
@@ -148,7 +154,7 @@ func restoreGiros(t *testing.T, c *servicetest.Cluster, backup []byte, keys ...s
 
 func TestRepeatedTurnPaysOnce(t *testing.T) {
 	for _, cause := range []string{"key", "nested call", "reminder"} {
-		for _, by := range []string{"post", "delayed post", "job"} {
+		for _, by := range []string{"post", "delayed post", "job", "cast", "early cast"} {
 			for _, others := range []string{"", "payee", "payee posted called"} {
 				t.Run(fmt.Sprintf("%s/%s/%s", cause, by, others), func(t *testing.T) {
 					repeatPayment(t, cause, giroPay{30, by}, strings.Fields("shop payer "+others))

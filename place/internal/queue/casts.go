@@ -109,6 +109,15 @@ func (c *Outbox) AwaitCasts(ctx context.Context, from, to, key string, deadline 
 	return c.waitUntil(ctx, deadline, mayCall)
 }
 
+// AwaitDelivery waits until a cast is handled, postponed or refused, but only for maxConfirmWait from its staging.
+// Its handler may be waiting for a reply that the caller holds up.
+func (c *Outbox) AwaitDelivery(p *Parcel) {
+	_ = c.waitUntil(c.ctx, p.Since.Add(maxConfirmWait), func() bool {
+		r := c.routes[routeOf(p)]
+		return c.phase != phaseRunning || r == nil || r.refused || len(r.parcels) == 0 || r.parcels[0].Seq() > p.Seq()
+	})
+}
+
 // waitUntil waits for a condition on the routes, which it calls with mu held. A zero deadline is none.
 func (c *Outbox) waitUntil(ctx context.Context, deadline time.Time, holds func() bool) error {
 	var timer *time.Timer

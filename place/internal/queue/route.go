@@ -146,6 +146,9 @@ func (c *Outbox) resume(r *postRoute, finished bool) {
 		r.inherited = r.inherited && !r.tries.Handled
 		r.parcels[0], r.parcels, r.tries = nil, r.parcels[1:], Tries{}
 	}
+	if finished && r.urgent {
+		c.routesChanged.Tell()
+	}
 	r.active, r.pause = false, nil
 	if c.ctx.Err() == nil {
 		c.schedule(r)
