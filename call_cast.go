@@ -38,11 +38,6 @@ func (o *outgoing) cast(ctx context.Context) error {
 			return castRecorded(ctx, record, *o)
 		}
 	}
-	if !o.isRef {
-		if err := o.checkPlaced(); err != nil {
-			return err
-		}
-	}
 	rec := o.rec
 	if anyGate.Load() {
 		from := callerOf(ctx)
@@ -52,6 +47,9 @@ func (o *outgoing) cast(ctx context.Context) error {
 	}
 	h := o.ref
 	if !o.isRef {
+		if err := o.checkPlaced(); err != nil {
+			return err
+		}
 		if rec.dests.isVia(o.dest) {
 			return o.castVia(ctx)
 		}

@@ -16,11 +16,19 @@ import (
 // checkPlaced refuses a message to an entity, a singleton or a child of a tree if it could not go to another node. Its
 // sender does not choose the node, so the message must fail alike wherever the process happens to run.
 func (o *outgoing) checkPlaced() error {
+	if err := o.placedError(); err != nil {
+		return o.undelivered(fmt.Sprint(o.dest), err)
+	}
+	return nil
+}
+
+// placedError is the cause of the error of checkPlaced.
+func (o *outgoing) placedError() error {
 	if _, placed := o.dest.(turn.StampedVia); !placed {
 		return nil
 	}
 	if err := o.rec.wireError(); err != nil {
-		return o.undelivered(fmt.Sprint(o.dest), fmt.Errorf("%w: %w", ErrNotRegistered, err))
+		return fmt.Errorf("%w: %w", ErrNotRegistered, err)
 	}
 	return nil
 }

@@ -294,8 +294,14 @@ func holdCast(ctx context.Context, from caller, g gate, o outgoing) error {
 func giveCast(later context.Context, g gate, o outgoing) error {
 	if !o.isRef && !o.rec.foreign {
 		if stored, err := g.StoreCast(later, o.dest, o.value()); stored {
+			if unfit := o.placedError(); err != nil && unfit != nil { // it has the line to add
+				return unfit
+			}
 			return err
 		}
+	}
+	if err := o.placedError(); err != nil { // after StoreCast, whose refusal also fails the turn
+		return err
 	}
 	var e envelope
 	if err := e.put(&o.rec.msg, o.message, o.owner); err != nil {
