@@ -125,8 +125,8 @@ var workMutations = []mutation{
 		name:      "unreadable-state-is-a-failure",
 		caughtBy:  "place/test.TestWorkWaitsForBuildThatReadsTheState",
 		changes: change("place/activation_turn.go",
-			"otherBuildError{err}",
-			"map[bool]error{false: otherBuildError{err}, true: err}[BUG]"),
+			`unchanged: %w", otherBuildError{err}`,
+			`unchanged: %w", map[bool]error{false: otherBuildError{err}, true: err}[BUG]`),
 	},
 	{
 		guarantee: 40,
