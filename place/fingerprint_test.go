@@ -84,7 +84,7 @@ func TestFingerprintOfWideMessageIsExact(t *testing.T) {
 }
 
 func FuzzDetail(f *testing.F) {
-	f.Add(detail{"r", strings.Repeat("c", columnSize), strings.Repeat("e", earlierSize), "i", "o", 2, "s", receiptFlags{bound: true}}.encode(), "")
+	f.Add(detail{"r", strings.Repeat("c", columnSize), strings.Repeat("e", earlierSize), "i", "o", 2, "s", receiptFlags{bound: true}, "w"}.encode(), "")
 	f.Fuzz(func(t *testing.T, a, b string) {
 		if x, y := (fingerprint{"x", a}), (fingerprint{"y", b}); x.matches(y) && a == "" && b == "" {
 			t.Error("different digests match")

@@ -21,7 +21,7 @@ func walletKey(i int) string { return fmt.Sprint("wallet-", i%walletKeys) }
 
 func randomVault() string { return fmt.Sprint("vault-", rand.N(40)) }
 
-// newTransfer returns a turn of a wallet with a nested call, posts, jobs and a reminder. Each wallet posts to the next.
+// newTransfer returns a turn of a wallet with a nested call, posts, a cast, jobs and a reminder. Its peer is the next.
 func (l *Ledger) newTransfer(wallet int) *operation {
 	op := l.newOperation("transfer", walletKey(wallet), delay())
 	vault := randomVault()
@@ -31,6 +31,7 @@ func (l *Ledger) newTransfer(wallet int) *operation {
 	op.query.Set("until", "0")
 	op.expect(vault, ".nested")
 	op.expect(peer, ".post")
+	op.expect(peer, ".cast")
 	op.expect("account-"+vault, ".delayed")
 	op.expect(op.key, ".reminder")
 	op.expect(op.key, ".job")

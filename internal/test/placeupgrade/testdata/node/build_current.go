@@ -4,6 +4,19 @@
 
 package main
 
+import "github.com/banyan-go/banyan"
+
 // This file has the code that compiles only with this tree.
 
 const build = "current"
+
+// Added has the fields that only this build's ledgers have.
+type Added struct{ Tier int }
+
+// defaults is what the constructor sets, and no handler changes.
+var defaults = Added{Tier: 7}
+
+// castCredit is a cast that commits with its turn.
+func castCredit(self *banyan.Self, wallet string, m Credit) error {
+	return banyan.Cast(self, wallets.Of(wallet), m)
+}

@@ -4,6 +4,21 @@
 
 package main
 
+import (
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
 // This file has the code that compiles only with the previous release.
 
 const build = "previous"
+
+// Added has no fields in this build.
+type Added struct{}
+
+var defaults Added
+
+// castCredit posts, because a cast of this release can be lost.
+func castCredit(self *banyan.Self, wallet string, m Credit) error {
+	return place.Post(self, wallets.Of(wallet), m)
+}

@@ -61,6 +61,7 @@ type Ledger struct {
 	Entries []Entry
 	Counts  map[string]int // by the first letter of an ID
 	Summary Summary
+	Added
 }
 
 type Entry struct {
@@ -74,10 +75,13 @@ type Summary struct {
 }
 
 func newLedger(context.Context, *banyan.Self) (*Ledger, error) {
-	return &Ledger{Counts: map[string]int{}}, nil
+	return &Ledger{Counts: map[string]int{}, Added: defaults}, nil
 }
 
 func (l *Ledger) add(id string) {
+	if l.Added != defaults {
+		fmt.Println("violation", id, "finds the new fields", l.Added)
+	}
 	e := Entry{id, time.Now()}
 	l.Entries = append(l.Entries, e)
 	if l.Counts == nil { // an empty map may be restored as nil

@@ -113,6 +113,7 @@ func (m Transfer) Call(l *Ledger, self *banyan.Self) (int, error) {
 	l.add(m.ID)
 	err := errors.Join(
 		place.Post(self, wallets.Of(m.Peer), Credit{m.ID + ".post"}),
+		castCredit(self, m.Peer, Credit{m.ID + ".cast"}),
 		place.Post(self, accounts.Of("account-"+m.Vault), Credit{m.ID + ".delayed"}, place.After(m.After)),
 		place.Remind(self, m.ID, time.Now().Add(m.After), Fire{m.ID + ".reminder"}),
 		receipts.Add(self, Receipt{place.Key(self), m.ID + ".job"}),
