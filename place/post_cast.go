@@ -22,8 +22,8 @@ import (
 //
 //  1. It waits among the turn's outputs, and its item joins the commit behind which they are queued. That is the
 //     turn's, or an earlier one if a call follows: see commitCasts.
-//  2. When the output leaves, the receiver is sent a handoff, which is a copy of the post. So the cast is in the
-//     mailbox before the turn's reply or call is sent, and nothing has waited for its handler.
+//  2. When the output leaves, the receiver is sent a handoff, which is a copy of the post. So the cast is on
+//     its way before the turn's reply or call is sent, and nothing has waited for its handler.
 //  3. The outbox then delivers the post as usual. The receiver's inbox lets only one of the two take effect.
 //
 // A handoff may be lost. So the receiver ignores one whose predecessor it has not had, and a call waits for the outbox:

@@ -200,12 +200,23 @@ func TestStoredCastsSurviveEveryCrash(t *testing.T) {
 	}
 }
 
+// The client is on the receiver's node. From a third node, its call would race the casts on another connection.
 func TestStoredCastsPrecedeReply(t *testing.T) {
 	withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
-		for _, to := range []string{"notebook/bob", "writer/ann", "main"} {
+		singleton, err := mainNotebook.Resolve(c.On(0))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for to, node := range map[string]int{"notebook/bob": 1, "writer/ann": 0, "main": c.Number(singleton.PID().Node)} {
 			for i := range 5 {
-				mustDictate(t, c, dictate{To: to, Lines: numbered(3*i, 3*i+3), Reads: i%2 == 0})
-				wantLines(t, c, to, numbered(0, 3*i+3)...)
+				m := dictate{To: to, Lines: numbered(3*i, 3*i+3), Reads: i%2 == 0}
+				if _, err := banyan.Call(c.On(node), writers.Of("ann"), m); err != nil {
+					t.Fatal(err)
+				}
+				got, err := banyan.Call(c.On(node), notebookAt(to), readNotebook{})
+				if want := numbered(0, 3*i+3); err != nil || !slices.Equal(got.Lines, want) {
+					t.Fatalf("%s has %q (%v), want %q", to, got.Lines, err, want)
+				}
 			}
 		}
 		c.Pass(15 * time.Second)
