@@ -151,6 +151,7 @@ func (b *broker) flush(ctx context.Context) {
 	if _, err := banyan.Call(b.node.Context(ctx), b.ref, barrier{}, banyan.Timeout(peerWait)); err == nil {
 		_ = b.await(ctx, func(p *peer) bool { return len(p.queue) > 0 || len(p.lost)+len(p.unsent) > 0 || p.inFlight != nil })
 	}
+	b.reportUndelivered(ctx)
 }
 
 // barrier is answered when the broker has handled all earlier casts.

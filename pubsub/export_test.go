@@ -2,7 +2,12 @@
 
 package pubsub
 
-import "github.com/banyan-go/banyan"
+import (
+	"context"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
 
 // Retained counts everything that the broker of a node holds for topics, members and messages.
 func Retained(node *banyan.Node) int {
@@ -26,4 +31,17 @@ func Retained(node *banyan.Node) int {
 func Running(node *banyan.Node) bool {
 	_, ok := brokers.Load(node)
 	return ok
+}
+
+// StallBroker keeps the broker of a node from handling messages for a while.
+func StallBroker(node *banyan.Node, d time.Duration) error {
+	v, _ := brokers.Load(node)
+	return banyan.Cast(node.Context(context.Background()), v.(*broker).ref, stall{d})
+}
+
+type stall struct{ For time.Duration }
+
+func (m stall) Cast(*broker, *banyan.Self) error {
+	<-time.After(m.For)
+	return nil
 }

@@ -10,9 +10,10 @@ package pubsub
 //   - A broker that does not return reports nothing, and it may have published to any topic just before. So if one is
 //     killed, replaced, or away for reconnectWait, the subscribing node reports all its topics as lost.
 //
-// A broker that stops gracefully has flushed its queues, so its exit is no loss.
+// A broker that stops gracefully flushes its queues, and reports what is left in them, so its exit is no loss.
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -128,10 +129,55 @@ func (b *broker) brokerDown(self *banyan.Self, m banyan.Down) {
 func (b *broker) removePublishers(match func(banyan.PID) bool, lost bool) {
 	before := len(b.publishers)
 	maps.DeleteFunc(b.publishers, func(pid banyan.PID, _ bool) bool { return match(pid) })
-	if !lost || len(b.publishers) == before {
-		return
+	if lost && len(b.publishers) < before {
+		b.markGaps(nil, true)
 	}
-	for _, t := range b.topics {
-		t.append(payload{})
+}
+
+func init() { banyan.RegisterCast[undelivered]("%banyan_pubsub_undelivered") }
+
+// undelivered is the last message of a stopping broker to one that has not acknowledged all its messages in time.
+type undelivered struct {
+	Topics []key
+	All    bool // Topics would be too long
+}
+
+// reportUndelivered does not wait. If a report is lost, so is the connection, and its receiver finds this broker away.
+func (b *broker) reportUndelivered(ctx context.Context) {
+	reports := map[banyan.Atom]undelivered{}
+	b.mu.Lock()
+	for node, p := range b.peers {
+		if p.sending != nil {
+			p.markBatchLost(*p.sending)
+		}
+		p.discardQueue()
+		if !p.pid.IsZero() && (len(p.lost) > 0 || p.lostAll) {
+			reports[node] = undelivered{slices.Collect(maps.Keys(p.lost)), p.lostAll}
+		}
+	}
+	b.mu.Unlock()
+	ctx = banyan.NoWait(banyan.NoConnect(b.node.Context(ctx)))
+	for node, report := range reports {
+		_ = banyan.Cast(ctx, banyan.At[*broker](brokerName, node), report)
+	}
+}
+
+// Cast gives the topics a gap.
+func (m undelivered) Cast(b *broker, _ *banyan.Self) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.markGaps(m.Topics, m.All)
+	return nil
+}
+
+// markGaps tells the subscribers of some topics, or of all, that they have missed messages. With mu held.
+func (b *broker) markGaps(topics []key, all bool) {
+	if all {
+		topics = slices.Collect(maps.Keys(b.topics))
+	}
+	for _, k := range topics {
+		if t := b.topics[k]; t != nil {
+			t.append(payload{})
+		}
 	}
 }

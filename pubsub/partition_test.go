@@ -169,6 +169,27 @@ func TestPublisherThatDoesNotReturn(t *testing.T) {
 	}
 }
 
+func TestPublisherThatStopsBeforeItsMessagesAreTaken(t *testing.T) {
+	fiveNodes(t, func(t *testing.T, w world) {
+		slow, idle := subscribe(t, w.On(1), numbers, "a"), subscribe(t, w.On(1), numbers, "idle")
+		quick := subscribe(t, w.On(2), numbers, "a")
+		check(t, numbers.Publish(w.On(0), "a", 1))
+		settle()
+		check(t, pubsub.StallBroker(w.Node(name(1)), 20*time.Second))
+		for _, n := range []int{2, 3} { // the first is in flight, and the second queued
+			check(t, numbers.Publish(w.On(0), "a", n))
+			settle()
+		}
+		check(t, w.Node(name(0)).Stop(t.Context()))
+		pass(time.Minute)
+		if got, _, err := slow.take(); slices.Contains(got, 3) || !errors.Is(err, pubsub.ErrLagged) {
+			t.Errorf("got %v, error %v; want ErrLagged before 3", got, err)
+		}
+		expect(t, idle)
+		expect(t, quick, 1, 2, 3)
+	})
+}
+
 func TestFirstMessageOfANodeThatCrashes(t *testing.T) {
 	fiveNodes(t, func(t *testing.T, w world) {
 		in := subscribe(t, w.On(1), numbers, "a")

@@ -52,7 +52,7 @@ func (e *entry) size() int {
 	return itemOverhead + len(e.Key.Family) + len(e.Key.Topic) + len(e.Member) + len(e.Meta) + len(e.Exact)
 }
 
-// batch is the only message between brokers. The reply is false if the receiver does not know the stream.
+// batch is the message between running brokers. The reply is false if the receiver does not know the stream.
 type batch struct {
 	From    banyan.PID
 	Stream  uint64
@@ -338,14 +338,7 @@ func (m batch) Call(b *broker, self *banyan.Self) (accepted bool, _ error) {
 		return false, nil
 	}
 	b.applyEntries(p, m)
-	if m.LostAll {
-		m.Lost = slices.Collect(maps.Keys(b.topics))
-	}
-	for _, k := range m.Lost {
-		if t := b.topics[k]; t != nil {
-			t.append(payload{})
-		}
-	}
+	b.markGaps(m.Lost, m.LostAll)
 	for _, u := range m.Unsent {
 		if t := b.topics[u.Key]; t != nil {
 			t.applyUnsent(p, u.Age)
