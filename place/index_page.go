@@ -277,7 +277,8 @@ func (l *localKind) loadRows(ctx context.Context, m rowsQuery, found []store.Pos
 			r, listed := list[i].Record, store.IndexEntry{Index: l.storedIndex(m.Index), Listed: true, Value: found[done].Name}
 			err = list[i].Err
 			// If its defaults have moved it, the page may not have its new place.
-			belongs := slices.Contains(former[i].Record.Index, listed) && listsUnder(r, listed.Index, m.Prefix)
+			moved := slices.Contains(former[i].Record.Index, listed) && listsUnder(r, listed.Index, m.Prefix)
+			belongs := moved || slices.Contains(r.Index, listed)
 			if err != nil || !belongs || l.expired(r) { // it has changed meanwhile
 				continue
 			}
