@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"testing"
@@ -81,6 +82,7 @@ type Sim struct {
 
 	mu      sync.Mutex
 	nodes   map[string]*member
+	order   []string // the keys of nodes, by first start
 	options sync.Map // by node: the []banyan.Option that replace those of NodeOptions
 }
 
@@ -149,6 +151,9 @@ func (s *Sim) start(name string) *banyan.Node {
 	host.DozeClock().Disturb()
 	m := &member{n: n, network: host, stopped: make(chan struct{})}
 	s.mu.Lock()
+	if s.nodes[name] == nil {
+		s.order = append(s.order, name)
+	}
 	s.nodes[name] = m
 	s.mu.Unlock()
 	s.t.Cleanup(func() {
@@ -194,11 +199,12 @@ func (s *Sim) Loss(a, b string, probability float64) {
 	s.net.SetLoss(a, b, probability)
 }
 
-// Connect makes links between all nodes of the list, or of the cluster without one.
+// Connect makes links between all nodes of the list, or without one between all that run, including those
+// that [Sim.Start] has added.
 func (s *Sim) Connect(names ...string) {
 	s.t.Helper()
 	if len(names) == 0 {
-		names = s.cfg.nodes
+		names = s.running()
 	}
 	for i, a := range names {
 		for _, b := range names[i+1:] {
@@ -341,11 +347,14 @@ func (s *Sim) Start(name string) *banyan.Node {
 func (s *Sim) all() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var names []string
-	for name := range s.nodes {
-		names = append(names, name)
-	}
-	return names
+	return slices.Clone(s.order)
+}
+
+// running returns the nodes that have not been killed.
+func (s *Sim) running() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(s.order), func(name string) bool { return s.nodes[name].dead })
 }
 
 // known ends the test if a name is none of a node: a fault between nodes that do not exist tests nothing.
