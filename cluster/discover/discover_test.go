@@ -173,6 +173,8 @@ func TestDNS(t *testing.T) {
 	want(t, found[:1], "[[10.0.0.1:99]]")
 	found = watch(t, discover.DNS{SRV: true, Resolver: &answers{srv: []*net.SRV{{Target: "a.shop.", Port: 5}, nil, {Target: "b", Port: 0}}}})
 	want(t, found[:1], "[[a.shop:5]]")
+	found = watch(t, discover.DNS{SRV: true, Resolver: &answers{srv: []*net.SRV{{Target: ".", Port: 5}, {Target: "b.", Port: 6}}}})
+	want(t, found[:1], "[[b:6]]")
 }
 
 // What can never find anything says so.

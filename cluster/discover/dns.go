@@ -61,7 +61,7 @@ func (d DNS) ask(ctx context.Context) (addrs []string, _ error) {
 	if d.SRV {
 		_, list, err := r.LookupSRV(ctx, "", "", d.Name)
 		for _, s := range list {
-			if s != nil && s.Port != 0 {
+			if s != nil && s.Port != 0 && s.Target != "." { // RFC 2782: "." means that there is no such service
 				addrs = append(addrs, net.JoinHostPort(strings.TrimSuffix(s.Target, "."), strconv.Itoa(int(s.Port))))
 			}
 		}
