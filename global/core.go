@@ -21,8 +21,10 @@ type core struct {
 	// peers are the nodes that we have a visible link to, as the transport knows them. Absent: not known yet.
 	peers map[atom]peer
 
-	// links are the visible nodes that we have a link to. Only these may speak to us.
+	// links are the connected nodes that take part: see hidden.go. Only these may speak to us.
 	links map[atom]bool
+	// sought are connected nodes that have yet to say whether they take part. It is empty on a visible node.
+	sought map[atom]bool
 	// known are the nodes that are in one cluster with us, with their versions: we have agreed with them on names.
 	known map[atom]int
 	// pending have begun to agree, removing were told that we part from them; synced is known as Sync sees it.
@@ -77,6 +79,7 @@ type effectKind uint8
 const (
 	doInfo       effectKind = iota // to the server on node: term
 	doCast                         // the same, as a cast
+	doHello                        // to the server on a hidden node: term
 	doLocker                       // to our locker: msg, behind what was sent before
 	doConnect                      // to node, then event connected
 	doDisconnect                   // from node
@@ -106,7 +109,7 @@ func newCore(node atom, locker banyan.PID, l limits, overlap bool, tag, creation
 		pending: map[atom]int{}, removing: map[atom]bool{}, synced: map[atom]bool{}, sessions: map[atom]*session{},
 		waiting: map[int]map[atom]bool{}, overlaps: map[atom]uint32{}, doubts: map[atom]bool{}, names: map[string]*entry{}, locks: map[string]*lock{},
 		unsure: map[atom]int{}, hung: map[atom]int{}, greeted: map[atom]int{}, uses: map[banyan.PID]*use{}, lost: map[lostKey]lostInfo{}, peers: map[atom]peer{},
-		entropy: newAntiEntropy()}
+		sought: map[atom]bool{}, entropy: newAntiEntropy()}
 }
 
 func (c *core) do(e effect) { c.out = append(c.out, e) }
@@ -302,10 +305,13 @@ func (c *core) sync(id int, list []atom) {
 		for n := range c.links {
 			list = append(list, n)
 		}
+		for n := range c.sought {
+			list = append(list, n)
+		}
 	}
 	wait := map[atom]bool{}
 	for _, n := range list {
-		if n != c.node && c.links[n] && !c.synced[n] {
+		if n != c.node && (c.links[n] || c.sought[n]) && !c.synced[n] {
 			wait[n] = true
 		}
 	}

@@ -9,9 +9,11 @@
 //	left, err := banyan.Call(ctx, global.Name[*Till](banyan.Atom("till")), Take{"tea", 2}) // from any node
 //	err = global.Trans(ctx, global.ID{Resource: "stock"}, func() error { return count() }) // under a lock
 //
-// The node must be visible (dist.Config.Visible). It then connects to the nodes that its peers know, resolves duplicate
-// names by their [Method], and prevents overlapping partitions. On a hidden node, all names and locks are local,
-// and its first connection logs a warning.
+// A node connects to the nodes that its peers know, and resolves duplicate names by their [Method].
+//
+// A visible node (dist.Config.Visible) shares names and locks with the other visible nodes, including Erlang's, and
+// prevents overlapping partitions. A hidden node, such as one of package boot, shares them with the hidden Banyan nodes
+// that run global. The two sets are separate, so a hidden node never draws an Erlang node into a mesh.
 //
 // # Protocol
 //
@@ -26,6 +28,8 @@
 //     on the node of its process. Each then sends the resulting changes and its known nodes (resolved).
 //   - Each notifies the nodes it already knew (new_nodes), and the lock is released. Nodes that are new to each other
 //     connect and send in_sync.
+//
+// Hidden nodes first find each other's servers (banyan_hello). A node that does not answer takes no part.
 //
 // To register a name, a node takes the lock {global, Registrar} on all known nodes, calls register on each, and
 // releases the lock. A node that loses a connection reports it to all others (lost_connection). They forward the report

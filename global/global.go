@@ -54,23 +54,24 @@ func (c Config) limits() limits {
 // mailbox is large: what is lost of the name server's messages is not sent again.
 var mailbox = banyan.Limits{Messages: 1 << 20, Bytes: 256 << 20}
 
-// Start starts global on a node, unsupervised. banyan.ErrNameTaken if it runs already. The node should be visible
-// (dist.Config.Visible); on a hidden one names and locks stay on this node, and nothing is sent.
-func Start(n *banyan.Node) (banyan.PID, error) { return Config{}.spawn(n) }
+// Start starts global on a node, unsupervised. banyan.ErrNameTaken if it runs already. On a hidden node, such as
+// one of package boot, it waits up to 5 seconds for the names of the connected nodes.
+func Start(n *banyan.Node) (banyan.PID, error) { return Config{}.spawn(n, n) }
 
 // Launch starts global as the child of a supervisor or as an application: supervisor.Spec{ID: "global", Start: global.Config{}.Launch}.
 // When it is started again, after a crash, this node has left the cluster: it disconnects from all visible nodes, and
 // connects again five seconds later.
 func (c Config) Launch(parent *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID, error) {
-	return c.spawn(parent, opts...)
+	return c.spawn(parent.Node(), parent, opts...)
 }
 
-func (c Config) spawn(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error) {
+func (c Config) spawn(n *banyan.Node, by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error) {
 	opts = append([]banyan.SpawnOption{banyan.Name(serverName), banyan.Mailbox(mailbox)}, opts...)
 	ref, err := banyan.Spawn(by, c.start, opts...)
 	if err != nil {
 		return banyan.PID{}, fmt.Errorf("global: start: %w", err)
 	}
+	awaitNames(n)
 	return ref.PID(), nil
 }
 

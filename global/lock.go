@@ -212,7 +212,7 @@ func (h *holder) run(self *banyan.Self) error {
 		h.Requester = self.PID()
 	}
 	if h.Nodes == nil {
-		h.Nodes = append(self.Node().VisibleNodes(), self.Node().Name())
+		h.Nodes = append(sharing(self.Node()), self.Node().Name())
 	}
 	if !h.who.IsZero() {
 		self.Monitor(h.who)

@@ -84,7 +84,7 @@ func setLock(self *banyan.Self, lock etf.Tuple, nodes []atom) bool {
 // linked reports whether there are links to all nodes. One that is known has none for a moment, until it is connected or
 // forgotten: what is decided must not pass it by.
 func linked(self *banyan.Self, nodes []atom) bool {
-	visible := self.Node().VisibleNodes()
+	visible := sharing(self.Node())
 	return !slices.ContainsFunc(nodes, func(n atom) bool { return n != self.Node().Name() && !slices.Contains(visible, n) })
 }
 

@@ -196,7 +196,7 @@ func TestClash(t *testing.T) {
 	}
 }
 
-// What a hidden node has stays there.
+// Hidden nodes that connect later merge their names.
 func TestHidden(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
@@ -215,10 +215,10 @@ func TestHidden(t *testing.T) {
 			t.Error(err)
 		}
 		pass(time.Minute)
-		if _, err := global.Whereis(far, "x"); !errors.Is(err, global.ErrNoName) {
-			t.Error(err)
+		if pid, err := global.Whereis(far, "x"); err != nil || pid != spy.PID() {
+			t.Error(pid, err)
 		}
-		if k, err := global.Known(ctx); err != nil || len(k) != 0 {
+		if k, err := global.Known(ctx); err != nil || len(k) != 1 {
 			t.Error(k, err)
 		}
 	})

@@ -61,9 +61,12 @@ func (o *outbox) send(self *banyan.Self, e effect) {
 func trySend(self *banyan.Self, e effect) bool {
 	ctx := banyan.NoWait(self)
 	var err error
-	if e.kind == doCast {
+	switch e.kind {
+	case doHello:
+		err = banyan.SendName(ctx, hiddenName, e.node, e.term)
+	case doCast:
 		err = banyan.Cast(ctx, banyan.At[banyan.Foreign](serverName, e.node), banyan.Tell{Term: e.term})
-	} else {
+	default:
 		err = banyan.SendName(ctx, serverName, e.node, e.term)
 	}
 	switch {

@@ -15,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/doze"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -23,23 +22,23 @@ import (
 // server is the process global_name_server: it hands events to the core and does what that says. It never waits: who waits
 // are the locker, the registrar, and a process for each lock.
 type server struct {
-	table        *table
-	core         *core
-	box          outbox
-	locker       banyan.PID
-	clerk        banyan.PID // registers names
-	refs         map[banyan.PID]banyan.Reference
-	waits        map[int]wait                            // for Sync
-	foreign      map[int]foreignWait                     // the same, of callers from other nodes
-	holders      map[banyan.PID][]banyan.Later[struct{}] // processes that hold locks, and who has asked them to give these back
-	dialing      map[atom]bool
-	lastID       int
-	owing        bool
-	putOff       int // questions that wait until names are not being changed
-	limits       limits
-	warnedHidden bool
-	strict       bool   // all nodes are taken for Erlang's
-	refused      uint64 // the node's count of messages that did not fit, when it was last looked at
+	table   *table
+	core    *core
+	box     outbox
+	locker  banyan.PID
+	clerk   banyan.PID // registers names
+	refs    map[banyan.PID]banyan.Reference
+	waits   map[int]wait                            // for Sync
+	foreign map[int]foreignWait                     // the same, of callers from other nodes
+	holders map[banyan.PID][]banyan.Later[struct{}] // processes that hold locks, and who has asked them to give these back
+	dialing map[atom]bool
+	lastID  int
+	owing   bool
+	putOff  int // questions that wait until names are not being changed
+	limits  limits
+	hidden  map[atom]hiddenPeer // nil on a visible node
+	strict  bool                // all nodes are taken for Erlang's
+	refused uint64              // the node's count of messages that did not fit, when it was last looked at
 }
 
 // server1 is the server of the calling node.
@@ -151,7 +150,9 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 	} else {
 		self.Every(checkEvery, check{})
 	}
-	s.warnIfHidden(n)
+	if isHidden(n) {
+		return s, s.startHidden(self)
+	}
 	visible := n.VisibleNodes()
 	if again && len(visible) > 0 {
 		// The others believe that we know names and locks, which went with the former server: let them forget us first.
@@ -182,7 +183,7 @@ func (s *server) step(self *banyan.Self, event func()) {
 func (s *server) do(self *banyan.Self, e effect) {
 	n := self.Node()
 	switch e.kind {
-	case doInfo, doCast:
+	case doInfo, doCast, doHello:
 		if !isAck(e) || slices.Contains(n.BanyanNodes(), e.node) {
 			s.box.send(self, e)
 		}
@@ -282,8 +283,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case banyan.NodeUp:
 		if m.Hidden {
-			logqueue.Of(self.Node()).Debug("global: a hidden link, names are not shared over it", "node", string(m.Node))
-			s.warnIfHidden(self.Node())
+			s.seek(self, m.Node)
 			return nil
 		}
 		s.step(self, func() {
@@ -291,10 +291,11 @@ func (s *server) Info(self *banyan.Self, m any) error {
 			s.core.see(s.peers(self.Node()))
 		})
 	case banyan.NodeDown:
-		s.box.forget(m.Node)
-		s.box.release(s.tellLocker(self))
-		s.step(self, func() { s.core.linkDown(m.Node) })
+		s.nodeDown(self, m.Node)
 	case banyan.Down:
+		if s.takePeerDown(self, m) {
+			return nil
+		}
 		if s.refs[m.PID] == m.Monitor {
 			delete(s.refs, m.PID)
 			s.step(self, func() { s.core.down(m.PID) })
@@ -311,6 +312,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	case arrived:
 		delete(s.dialing, m.node)
 		s.step(self, func() { s.core.connected(m.node, m.ok) })
+		s.seek(self, m.node)
 	case retry:
 		s.owing = false
 		s.box.flush(self, s.tellLocker(self))
@@ -330,9 +332,25 @@ func (s *server) Info(self *banyan.Self, m any) error {
 			s.connect(self, node)
 		}
 	default:
-		s.info(self, m)
+		if !s.takeHello(self, m) {
+			s.info(self, m)
+		}
 	}
 	return nil
+}
+
+// nodeDown handles the loss of a connection, or of the server of a hidden peer.
+func (s *server) nodeDown(self *banyan.Self, node atom) {
+	if p, ok := s.hidden[node]; ok {
+		self.Demonitor(p.monitor)
+		delete(s.hidden, node)
+	}
+	s.box.forget(node)
+	s.box.release(s.tellLocker(self))
+	s.step(self, func() {
+		s.core.notFound(node)
+		s.core.linkDown(node)
+	})
 }
 
 // errDropped is why a call that is none of global's is refused.
@@ -402,15 +420,4 @@ func (m lockedNote) Cast(s *server, self *banyan.Self) error {
 func (m resolvedNote) Cast(s *server, self *banyan.Self) error {
 	s.step(self, func() { s.core.resolvedClashes(m.node, m.tag, m.clashes) })
 	return nil
-}
-
-// warnIfHidden logs once that a hidden node shares nothing with its peers.
-func (s *server) warnIfHidden(n *banyan.Node) {
-	t, ok := n.Transport().(*dist.Transport)
-	if s.warnedHidden || !ok || friend.Of[dist.Transport]().Visible(t) || len(n.Nodes()) == 0 {
-		return
-	}
-	s.warnedHidden = true
-	logqueue.Of(n).Warn("global names and locks are local, because the node is hidden",
-		"remedy", "set dist.Config.Visible, or use place.Singleton or db.Names")
 }
