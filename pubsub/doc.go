@@ -38,6 +38,13 @@
 //	members, err := viewers.List(ctx, "event1")
 //	for snapshot, err := range viewers.Watch(ctx, "event1") { ... }
 //
+// # Receive in a process
+//
+// [Topics.Deliver] and [Presence.Deliver] send to the mailbox of the calling process, for as long as it runs:
+//
+//	_, err := chat.Deliver(self, "room1")    // Info receives Message[T], and Gap if messages were lost
+//	_, err = viewers.Deliver(self, "event1") // Info receives Change[M]
+//
 // # Guarantees
 //
 //   - Delivery is at most once. Messages are not stored or replayed.
