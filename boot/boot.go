@@ -12,17 +12,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/boot/internal/lifecycle"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/setting"
-	"github.com/banyan-go/banyan/pg"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 // Config configures the node that [Start] starts. Every field has a default.
@@ -48,8 +45,6 @@ type Config struct {
 	// nodes are encrypted. Set it on all nodes or on none. The default is no encryption.
 	TLS string
 }
-
-const connectTime = 5 * time.Second
 
 // Start starts a node with cluster membership, the default scope of package pg, and a system monitor. It then
 // waits up to 5 seconds for connections to the members that it has found; those that fail are retried in the
@@ -101,17 +96,7 @@ func (c Config) start(ctx context.Context, name string, port int) (*cluster.Clus
 	if err != nil {
 		return nil, err
 	}
-	sysmon.Start(node)
-	var members *cluster.Cluster
-	_, err = pg.Start(node, pg.Default)
-	if err == nil {
-		members, err = cluster.Start(ctx, node, membership)
-	}
-	if err != nil {
-		return nil, errors.Join(err, node.Stop(context.Background()))
-	}
-	connect(ctx, members)
-	return members, nil
+	return lifecycle.Join(ctx, node, membership)
 }
 
 func program() string {
@@ -166,17 +151,4 @@ func meetingPlace(cluster string) (string, error) {
 	}
 	dir := filepath.Join(cache, "banyan", "meet", fmt.Sprintf("%x", cluster))
 	return dir, os.MkdirAll(dir, 0o700)
-}
-
-// connect waits for the connections that package cluster makes in the background. It keeps trying those that fail.
-func connect(ctx context.Context, members *cluster.Cluster) {
-	ctx, cancel := context.WithTimeout(ctx, connectTime)
-	defer cancel()
-	var connecting sync.WaitGroup
-	for m := range members.Members() {
-		if m.Usable() {
-			connecting.Go(func() { _ = members.Node().Connect(ctx, m.Name) }) // package cluster logs a failure
-		}
-	}
-	connecting.Wait()
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/boot/internal/lifecycle"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
@@ -121,9 +122,9 @@ func (c *tableNodes) each(nodes []*tableNode, f func(*tableNode) error) {
 
 // terminate does what Main does on SIGTERM.
 func (n *tableNode) terminate() error {
-	ctx, cancel := context.WithTimeout(context.Background(), drainTime)
+	ctx, cancel := context.WithTimeout(context.Background(), lifecycle.DrainTime)
 	defer cancel()
-	err := errors.Join(n.members.Drain(ctx), stop(n.Context(context.Background()), n.Node), <-n.saved)
+	err := errors.Join(n.members.Drain(ctx), lifecycle.Stop(n.Context(context.Background()), n.Node), <-n.saved)
 	if !errors.Is(n.db.Err(), db.ErrClosed) {
 		return errors.Join(err, errors.New("the database is still open"))
 	}
@@ -221,7 +222,7 @@ func TestProgramClosesTheDatabaseItself(t *testing.T) {
 			closed <- errors.Join(second.put(0), second.db.HandOverVotes(ctx), second.db.Close())
 		})
 		c.quiet.Store(false) // the last node loses its quorum
-		harness.Check(t, errors.Join(stop(second.Context(t.Context()), second.Node), <-closed))
+		harness.Check(t, errors.Join(lifecycle.Stop(second.Context(t.Context()), second.Node), <-closed))
 		harness.Check(t, first.members.Drain(t.Context()))
 	})
 }

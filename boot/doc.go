@@ -29,6 +29,22 @@
 //
 //	hello -node a@10.0.0.1 -tls /etc/hello/tls.conf
 //
+// # Serve HTTP
+//
+// [HTTP] is a child for a supervisor. It serves health checks, and finishes its requests when the node drains:
+//
+//	tree := supervisor.New("shop", supervisor.OneForOne, worker, boot.HTTP(":8080", mux, health.Options{}))
+//	return app.Run(self, self.Node(), tree)
+//
+// # Share names
+//
+// Nodes that call global.Start share the names and locks of package global. Erlang nodes see them as hidden nodes, and
+// take no part.
+//
+// # Test a cluster
+//
+// Package boottest runs the function of Main on several nodes, in virtual time.
+//
 // # Use your own flags and signals
 //
 // Call [Start] instead of Main, and stop the node yourself:

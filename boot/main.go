@@ -9,15 +9,12 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/boot/internal/lifecycle"
 	"github.com/banyan-go/banyan/internal/setting"
 )
-
-const drainTime = 20 * time.Second
 
 // Main starts a node that is configured by command-line flags, and calls run as the node's first process. It does
 // not return. It defines the flags -node, -cluster, -cookie-file, -join, -gossip and -epmd in [flag.CommandLine],
@@ -69,50 +66,26 @@ func serve(c Config, port int, run func(*banyan.Self) error) error {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)
-	drained := members.DrainOn(context.Background(), drainTime, os.Interrupt, syscall.SIGTERM)
-	exited := make(chan error, 1)
-	_, err = banyan.Go(node, func(self *banyan.Self) error {
-		exited <- watch(self, run)
-		return nil
-	})
-	if err == nil {
-		select {
-		case err = <-exited:
-		case <-drained.Done():
-		}
+	drained := members.DrainOn(context.Background(), lifecycle.DrainTime, os.Interrupt, syscall.SIGTERM)
+	signaled, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer release()
+	select {
+	case err = <-lifecycle.Run(signaled, node, run):
+	case <-drained.Done():
 	}
 	ctx, cancel := context.WithCancel(node.Context(context.Background()))
 	defer cancel()
 	go cancelAtSecond(ctx, cancel, signals)
-	return errors.Join(err, stop(ctx, node))
+	return errors.Join(err, lifecycle.Stop(ctx, node))
 }
 
-// watch starts the first process, and returns why it has exited, or nil if that was intended.
-func watch(self *banyan.Self, run func(*banyan.Self) error) error {
-	signaled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	var stopping atomic.Bool
-	self.Node().AtStop(func(context.Context) { stopping.Store(true) })
-	var monitor banyan.Reference
-	_, err := banyan.Go(self, func(first *banyan.Self) error {
-		err := run(first)
-		for err == nil {
-			_, err = first.Receive(first)
+// cancelAtSecond calls cancel at the second signal. It returns when ctx is done.
+func cancelAtSecond(ctx context.Context, cancel func(), signals <-chan os.Signal) {
+	defer cancel()
+	for range 2 {
+		select {
+		case <-signals:
+		case <-ctx.Done():
 		}
-		return err
-	}, banyan.Monitored(&monitor))
-	if err != nil {
-		return err
 	}
-	down, err := banyan.ReceiveOf[banyan.Down](self, self)
-	switch {
-	case err == nil && banyan.Abnormal(down.Reason):
-		return down.Reason
-	case stopping.Load(), signaled.Err() != nil, down.Reason == banyan.ErrNormal:
-		return nil
-	case err != nil:
-		return err
-	}
-	// A supervisor that gives up exits with a shutdown, which is not abnormal.
-	return fmt.Errorf("boot: the first process exited: %w", down.Reason)
 }

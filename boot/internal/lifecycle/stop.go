@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package boot
+package lifecycle
 
 import (
 	"context"
 	"errors"
-	"os"
 	"reflect"
 	"slices"
 	"time"
@@ -26,9 +25,9 @@ const startGrace = 5 * time.Second
 // closeTime is how long a stop waits for the database to close its files.
 const closeTime = 5 * time.Second
 
-// stop stops a node that has drained. Its database works for as long as any process runs. When ctx is done, it stops
+// Stop stops a node that has drained. Its database works for as long as any process runs. When ctx is done, it stops
 // waiting for the trees, for other nodes and for the database.
-func stop(ctx context.Context, node *banyan.Node) error {
+func Stop(ctx context.Context, node *banyan.Node) error {
 	stopTrees(ctx, node)
 	for _, r := range stophook.All(node) {
 		if started, ok := r.Started(); ok {
@@ -127,15 +126,4 @@ func roots(node *banyan.Node) []banyan.ProcessInfo {
 
 func isSupervisor(p banyan.ProcessInfo) bool {
 	return p.Kind == reflect.TypeFor[*supervisor.Server]().String()
-}
-
-// cancelAtSecond calls cancel at the second signal. It returns when ctx is done.
-func cancelAtSecond(ctx context.Context, cancel func(), signals <-chan os.Signal) {
-	defer cancel()
-	for range 2 {
-		select {
-		case <-signals:
-		case <-ctx.Done():
-		}
-	}
 }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package boot
+package lifecycle
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"testing"
@@ -61,15 +60,6 @@ func TestTreesStopInOrder(t *testing.T) {
 			t.Errorf("they stopped in the order %s", got)
 		}
 	})
-}
-
-func TestPort(t *testing.T) {
-	group := harness.New(t)
-	harness.SetHome(t, group.Dir)
-	port := group.Port()
-	harness.Check(t, serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, port, func(self *banyan.Self) error {
-		return cmp.Or(harness.Listens(port)(self), banyan.ErrNormal)
-	}))
 }
 
 func TestStopReachesTreeThatIsRestarting(t *testing.T) {
