@@ -18,6 +18,12 @@ func (internals) SetNodeOptions(s *Sim, name string, opts []banyan.Option) {
 	s.options.Store(name, opts)
 }
 
+// Names returns the nodes in the order of their first start, including the killed ones.
+func (internals) Names(s *Sim) []string { return s.all() }
+
+// Network returns the network of a node's current incarnation.
+func (internals) Network(s *Sim, name string) *incarnation { return s.member(name).network }
+
 func (s *Sim) optionsOf(name string) []banyan.Option {
 	if opts, ok := s.options.Load(name); ok {
 		return opts.([]banyan.Option)
