@@ -78,7 +78,8 @@ type Config struct {
 	// Capacity is how many children of trees package place may put on the node. Default 0: no limit.
 	Capacity int
 	// JoinTime bounds how long Start looks for other nodes before it starts alone. It returns sooner if every Discovery
-	// has called found or returned, at least one has found an address, and all addresses were tried. Default 5 s.
+	// has called found or returned, at least one has found an address, and all addresses were tried. With the
+	// profile LAN, a host has 1.2 s to accept a connection, and is otherwise tried again after the start. Default 5 s.
 	JoinTime time.Duration
 	// Keep is how long a node that is over or unreachable is remembered; an unreachable one is looked for as long. Default 24 h.
 	Keep time.Duration
@@ -114,6 +115,15 @@ func (p Profile) timing() gossip.Timing {
 			PushPull: 30 * time.Second, Stream: 10 * time.Second, SuspicionMult: 5}
 	}
 	return t
+}
+
+// connectTime is how long a start waits for a host to accept a connection. On a LAN it allows for one lost SYN, which
+// TCP repeats after a second. A busy peer does not need more, because its kernel accepts the connection.
+func (p Profile) connectTime() time.Duration {
+	if p == WAN {
+		return p.timing().Stream
+	}
+	return 1200 * time.Millisecond
 }
 
 // beat is how often links show life.

@@ -304,39 +304,14 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	bound, cancel := context.WithTimeout(ctx, c.cfg.JoinTime)
 	defer cancel()
 	defer c.tellWait()()
-	tried := map[string]bool{}
 	var refusals []error
 	var failures []string
-	for !c.company() { // somebody may have found us
-		allAnswered := c.unanswered.Load() == 0 // read first, so that addrs includes every answer that it counts
-		addrs, _, _ := c.missing(time.Now())
-		addrs = slices.DeleteFunc(addrs, func(a string) bool { return tried[a] })
-		for _, a := range addrs {
-			tried[a] = true
+	for _, err := range c.tryFound(gossip.WithConnectTime(bound, c.cfg.Profile.connectTime())) {
+		var refused *RefusedError
+		if errors.As(err, &refused) {
+			refusals = append(refusals, err)
 		}
-		n, errs := c.try(bound, addrs, func(bool) bool { return c.company() })
-		for _, err := range errs {
-			var refused *RefusedError
-			if errors.As(err, &refused) {
-				refusals = append(refusals, err)
-			}
-			failures = append(failures, guard.ErrorText(err))
-		}
-		if n > 0 && c.company() {
-			break
-		}
-		if len(addrs) > 0 && bound.Err() == nil {
-			continue
-		}
-		if allAnswered && (len(tried) > 0 || c.foundItself()) { // what is found later is for the rejoin loop
-			break
-		}
-		select {
-		case <-c.nudged:
-			continue
-		case <-bound.Done():
-		}
-		break
+		failures = append(failures, guard.ErrorText(err))
 	}
 	if err := ctx.Err(); err != nil || c.company() {
 		return err
@@ -350,6 +325,42 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	}
 	c.log.Info("no other node found, starting alone and continuing discovery", attrs...)
 	return nil
+}
+
+// tryFound tries each address once, as soon as it is found, so that one that hangs does not delay a later one. It
+// returns the errors when another node is heard, nothing is left to wait for, or ctx is done.
+func (c *Cluster) tryFound(ctx context.Context) (errs []error) {
+	tried := map[string]bool{}
+	results, running := make(chan []error), 0
+	for !c.company() && ctx.Err() == nil { // somebody may have found us
+		allAnswered := c.unanswered.Load() == 0 // read first, so that addrs includes every answer that it counts
+		addrs, _, _ := c.missing(time.Now())
+		addrs = slices.DeleteFunc(addrs, func(a string) bool { return tried[a] })
+		for _, a := range addrs {
+			tried[a] = true
+		}
+		if len(addrs) > 0 {
+			running++
+			go func() {
+				_, failed := c.try(ctx, addrs, func(bool) bool { return c.company() })
+				results <- failed
+			}()
+		}
+		if running == 0 && allAnswered && (len(tried) > 0 || c.foundItself()) {
+			break // what is found later is for the rejoin loop
+		}
+		select {
+		case failed := <-results:
+			errs = append(errs, failed...)
+			running--
+		case <-c.nudged:
+		case <-ctx.Done():
+		}
+	}
+	for range running {
+		errs = append(errs, <-results...)
+	}
+	return errs
 }
 
 // foundItself reports whether discovery has answered with this node's address and no other: it is the first.

@@ -81,6 +81,46 @@ func TestSilentSeeds(t *testing.T) {
 	}
 }
 
+// mute returns an address that accepts connections and never answers, as a paused node does.
+func (w *world) mute() string {
+	host := w.sim.Host("mute")
+	l, err := host.Listen(":7946")
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	w.t.Cleanup(func() { l.Close() })
+	return net.JoinHostPort(host.IP().String(), "7946")
+}
+
+func TestFirstStartDoesNotWaitForHostsThatAreOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		w.sim.Start("a@sim")
+		_, w.seeds = silentHosts(2)
+		w.change = func(c *cluster.Config) { c.Network = &blackhole{Network: c.Network} }
+		began := time.Now()
+		w.start("a@sim")
+		if d := time.Since(began); d > 1500*time.Millisecond {
+			t.Errorf("Start took %v of virtual time", d)
+		}
+	})
+}
+
+func TestSeedThatHangsDoesNotDelayOneFoundLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		node, cfg := w.sim.Start("b@sim"), w.config("b@sim")
+		cfg.Discovery = []cluster.Discovery{static{w.mute()}, lateAnswer{cfg.Discovery[0]}}
+		began := time.Now()
+		if _, err := cluster.Start(t.Context(), node, cfg); err != nil {
+			t.Fatal(err)
+		}
+		if nodes, d := cluster.Nodes(node), time.Since(began); len(nodes) != 2 || d > 2500*time.Millisecond {
+			t.Errorf("Start returned after %v of virtual time with the nodes %v", d, nodes)
+		}
+	})
+}
+
 // A connection to an unknown node ends the backoff of the seeds, as when the DNS records of new pods appear late.
 func TestConnectionEndsTheBackoffOfSeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -102,7 +142,7 @@ func TestLoneStartNamesTheCause(t *testing.T) {
 		var p pages
 		w := newWorld(t, 1, p.option())
 		w.sim.Start("b@sim")
-		w.seeds = static{"mistyped", "198.18.0.1"}
+		w.seeds = static{"mistyped", "198.18.0.1", w.mute()}
 		w.change = func(c *cluster.Config) { c.Network = &blackhole{Network: c.Network} }
 		w.start("b@sim")
 		if p.count("waiting for other nodes", "198.18.0.1") != 1 {

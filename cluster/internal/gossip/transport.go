@@ -245,7 +245,7 @@ func (e *RefusedError) Unwrap() error { return e.Err }
 
 // dial connects and shakes hands.
 func (t *transport) dial(ctx context.Context, addr string, purpose byte) (_ net.Conn, id ID, err error) {
-	raw, err := t.net.Dial(ctx, addr)
+	raw, err := t.connect(ctx, addr)
 	if err != nil {
 		return nil, ID{}, err
 	}
