@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"syscall"
 )
 
 // registry knows where the nodes of a cluster listen. It takes the place of epmd, and is never partitioned.
@@ -64,7 +65,7 @@ func (n *names) Lookup(_ context.Context, host, name string) (string, error) {
 	defer n.r.mu.Unlock()
 	addr := n.r.addr[name+"@"+host]
 	if addr == "" {
-		return "", fmt.Errorf("banyantest: no node %s@%s runs", name, host)
+		return "", fmt.Errorf("banyantest: no node %s@%s runs: %w", name, host, syscall.ECONNREFUSED)
 	}
 	return addr, nil
 }

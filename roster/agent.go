@@ -25,7 +25,7 @@ import (
 // Each node runs one agent for a roster, and there is no leader. An event only records what has changed. The next
 // flush, which handles all events since the last one, is a round:
 //
-//  1. settle decides which nodes count (view.go, peers.go).
+//  1. settle decides which nodes count (view.go, peers.go), and whether this one gives way (giveway.go).
 //  2. reconcile claims, starts and stops the keys that may be affected (child.go), and publishes where they run
 //     (directory.go).
 //  3. sendUpdates tells the peers (update.go).
@@ -58,6 +58,11 @@ type agent struct {
 	awaits       []banyan.Atom // empty if settled
 	unsettledFor int           // ticks
 
+	outvotedSince time.Time                  // zero unless this node is outvoted
+	givingWay     bool                       // see giveway.go
+	ousted        map[banyan.Atom]banyan.PID // agents that this one has dropped, until they have been told
+	search        search
+
 	round    round // the next flush, or the current one
 	flushing bool  // it has been scheduled
 	ticked   bool  // it follows a tick
@@ -87,7 +92,9 @@ type flushNow struct{}
 func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 	node := self.Node()
 	a := &agent{
-		view:     view{self: node.Name(), peers: map[banyan.Atom]*peer{}},
+		view:     view{self: node.Name(), peers: map[banyan.Atom]*peer{}, bothSides: d.bothSides},
+		ousted:   map[banyan.Atom]banyan.PID{},
+		search:   search{began: time.Now()},
 		decl:     d,
 		self:     self,
 		node:     node,
@@ -189,7 +196,7 @@ func (a *agent) keyChanged(key string) {
 
 func (a *agent) flush() {
 	a.flushing = false
-	a.settle()
+	a.settle(time.Now())
 	a.reconcileAll(time.Now())
 	a.dir.setState(a.status.Joined, a.writer(), a.obstacle())
 	a.sendUpdates()

@@ -52,6 +52,9 @@ type child struct {
 	retired, interrupted bool
 	killAt               time.Time // zero until it is asked to exit
 
+	// Valid from starting to stopping: the key has been removed or changed since the start, and it was stopped at once.
+	superseded, abandoned bool
+
 	failures  int // in a row
 	failure   string
 	delay     time.Duration // of the last restart
@@ -160,6 +163,11 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 	outdated := !bytes.Equal(c.args, args)
 	mine := s.owner == a.view.self
 	unwanted := outdated || !mine && s.ownerRun.Held
+	c.superseded = c.superseded || outdated
+	if c.abandoned && c.phase >= starting {
+		a.stopAtOnce(c, now)
+		return false
+	}
 	switch c.phase {
 	case idle:
 		if outdated || c.failures > 0 && now.Sub(c.since) >= pardonAfter {
@@ -244,6 +252,7 @@ func (a *agent) startWhenDue(c *child, now time.Time) {
 		a.wakeAt(c, c.notBefore)
 	case a.starting < maxStarting:
 		c.granted = true
+		c.superseded, c.abandoned = false, false
 		a.enter(c, starting, now)
 		a.start(c)
 		a.wakeAt(c, now.Add(slowStart))

@@ -90,7 +90,7 @@ func (d *declaration) remove(ctx context.Context, key string) error {
 }
 
 // sync reads the roster before it calls load. An edit of a key that has changed since is a conflict, so the result
-// of a slow load does not overwrite a different one.
+// of a slow load does not overwrite a different one. A key that load maps to nil stays as it is.
 func (d *declaration) sync(ctx context.Context, load func() (map[string][]byte, error)) error {
 	return writeUntilApplied(ctx, d.writeOnOneNode, func() ([]edit, error) {
 		current, err := d.snapshot(ctx)
@@ -103,11 +103,14 @@ func (d *declaration) sync(ctx context.Context, load func() (map[string][]byte, 
 		}
 		var edits []edit
 		for key, l := range current {
-			if wanted[key] == nil {
+			if _, listed := wanted[key]; !listed {
 				edits = append(edits, edit{Key: key, Old: l.args})
 			}
 		}
 		for key, args := range wanted {
+			if args == nil {
+				continue
+			}
 			if old := current[key].args; old == nil || !d.same(old, args) {
 				edits = append(edits, edit{key, old, args})
 			}

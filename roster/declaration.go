@@ -38,6 +38,7 @@ type declaration struct {
 	backoff        restart.Backoff
 	restartsAtOnce bool // after the first failure
 	shutdown       time.Duration
+	bothSides      bool // see RunTwiceInPartition
 	invalid        error
 }
 

@@ -81,10 +81,14 @@ func (d *directory) open(agent banyan.PID) *replica.Map {
 	keys := d.kept
 	d.kept = nil
 	if keys == nil {
-		keys = replica.New(rand.Uint64())
+		keys = replica.New(newOrigin())
 	}
 	return keys
 }
+
+// newOrigin returns the origin of a replica. Of concurrent values, that of the lowest origin counts. So what a node
+// adds after it has restarted alone does not replace what the others had.
+func newOrigin() uint64 { return uint64(time.Now().Unix())<<32 | uint64(rand.Uint32()) }
 
 func (d *directory) close(agent banyan.PID) {
 	d.mu.Lock()

@@ -50,11 +50,11 @@ func TestSurvivesTheLossOfEachNodeInTurn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, 1, five, func(w *world) {
 				w.fill(100)
-				for _, lost := range five[:4] {
+				for _, lost := range slices.Backward(five[1:]) { // the lowest name wins the last tie
 					before := w.placement(100)
 					lose(w, lost)
-					if len(w.nodes) == 1 { // it cannot tell a loss from a partition
-						pass(4 * time.Second)
+					if name == "power" { // a silent node gets time to give way
+						pass(takeover - 2*time.Second)
 					}
 					pass(2 * time.Second)
 					for key, node := range w.placement(100) {
@@ -73,6 +73,7 @@ func TestCutOffNodeKeepsOnlyItsKeys(t *testing.T) {
 	simulate(t, 1, three, func(w *world) {
 		w.fill(90)
 		before, starts := w.placement(90), w.startsOn("a@sim")
+		stale := w.processesOn("a@sim")
 		w.sim.Isolate("a@sim")
 		pass(time.Minute)
 		if w.startsOn("a@sim") != starts || w.runningOn("a@sim") != starts {
@@ -90,10 +91,11 @@ func TestCutOffNodeKeepsOnlyItsKeys(t *testing.T) {
 
 		w.sim.HealAll()
 		pass(10 * time.Second)
-		if !maps.Equal(w.placement(89), before) || w.startsOn("a@sim") != starts {
-			w.t.Errorf("the keys have not returned to their nodes, or a has started others")
+		if !maps.Equal(w.placement(89), before) {
+			w.t.Errorf("the keys have not returned to their nodes")
 		}
-	})
+		w.expectExited(stale)
+	}, roster.RunTwiceInPartition())
 }
 
 func TestCutOffNodeRestartsItsKeys(t *testing.T) {
@@ -111,7 +113,7 @@ func TestCutOffNodeRestartsItsKeys(t *testing.T) {
 		if w.startsOn("a@sim") != 2*starts || w.runningOn("a@sim") != starts {
 			w.t.Errorf("a had %d keys, has started %d, and runs %d", starts, w.startsOn("a@sim"), w.runningOn("a@sim"))
 		}
-	})
+	}, roster.RunTwiceInPartition())
 }
 
 // A node that starts next to a cut-off one must not count the two as a cluster.
@@ -161,7 +163,7 @@ func TestMinorityTakesOverWhenTheOthersAreForgotten(t *testing.T) {
 		w.powerOff("a@sim")
 		w.powerOff("b@sim")
 		pass(30 * time.Second)
-		w.placement(w.startsOn("c@sim"))
+		w.placement(0)
 		w.check(w.nodes["c@sim"].members.Forget("a@sim"))
 		w.check(w.nodes["c@sim"].members.Forget("b@sim"))
 		pass(time.Second)
@@ -334,7 +336,7 @@ func TestMinorityKeepsRestartingAFailingKey(t *testing.T) {
 		if w.runningOn("a@sim") != count {
 			w.t.Errorf("a runs %d of its %d keys", w.runningOn("a@sim"), count)
 		}
-	})
+	}, roster.RunTwiceInPartition())
 }
 
 // All nodes sync a large roster at once, and a node joins over a slow network while the roster keeps changing. That
@@ -373,7 +375,7 @@ func TestStalledAgentDelaysOthersOnlyForAWhile(t *testing.T) {
 		agent, _ := w.nodes["a@sim"].node.Whereis("banyan_roster_jobs")
 		w.check(banyan.Suspend(w.on("a@sim"), agent))
 		expectIs(w.t, w.jobs.Add(banyan.Within(w.on("b@sim"), 20*time.Second), "k0", job{}), roster.ErrExists)
-		w.check(w.jobs.Add(w.on("b@sim"), "new", job{}))
+		w.check(w.jobs.Add(banyan.Within(w.on("b@sim"), 20*time.Second), "new", job{}))
 		_, err := banyan.Call(w.on("c@sim"), w.jobs.Of("new"), describe{})
 		w.check(err)
 		w.check(banyan.Resume(w.on("a@sim"), agent))

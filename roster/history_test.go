@@ -74,7 +74,7 @@ func (h *history) run() {
 	h.heal()
 	steps := []func(){h.addKey, h.addKey, h.removeKey, h.removeKey, h.crashKey, h.joinNode, h.joinNode, h.loseNode, h.loseNode}
 	if h.cuts {
-		steps = append(steps, h.partition, h.pause, h.cutOneLink, h.heal)
+		steps = append(steps, h.partition, h.pause, h.cutOneLink, h.heal, h.splitHealthy)
 	}
 	for range 30 {
 		pick(h.r, steps)()
@@ -174,6 +174,37 @@ func (h *history) partition() {
 	}
 }
 
+// splitHealthy partitions a cluster that has no other fault. The side that must lose stops all its keys before the other
+// starts them, and none of its processes is left after the heal.
+func (h *history) splitHealthy() {
+	h.heal()
+	h.applyRemedy()
+	names := h.names()
+	if len(names) == 1 {
+		return
+	}
+	lowest := names[0]
+	h.r.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
+	size := 1 + h.r.IntN(len(names)/2)
+	losers, winners := names[:size], names[size:]
+	if len(losers) == len(winners) && slices.Contains(losers, lowest) {
+		losers, winners = winners, losers
+	}
+	h.t.Log("split", losers, "from", winners)
+	count, stale := len(h.processesOn(names...)), h.processesOn(losers...)
+	h.mu.Lock()
+	h.overlaps = nil // those of earlier pauses
+	h.mu.Unlock()
+	h.split(losers, winners)
+	pass(pick(h.r, []time.Duration{takeover, 30 * time.Second}))
+	if lost, won := len(h.processesOn(losers...)), len(h.processesOn(winners...)); lost > 0 || won != count {
+		h.t.Fatalf("of %d keys, the losers run %d and the winners %d", count, lost, won)
+	}
+	h.heal()
+	h.expectExited(stale)
+	h.expectNoOverlap()
+}
+
 func (h *history) cutOneLink() {
 	if a, b := h.anyNode(), h.anyNode(); a != b {
 		h.cut = true
@@ -186,6 +217,7 @@ func (h *history) cutOneLink() {
 func (h *history) pause() {
 	name := h.anyNode()
 	calm, starts := !h.cut && len(h.lost) == 0 && len(h.veterans) == len(h.nodes), h.startsOn(name)
+	starts += h.runningOn(name) // it starts these again if it has given way
 	agent, _ := h.nodes[name].node.Whereis("banyan_roster_jobs")
 	h.cut = true
 	h.t.Log("pause", name)
@@ -259,15 +291,25 @@ var bugs = inject.Switched{
 		Correct: "if !s.heldElsewhere &&",
 		Broken:  "if (BUG || !s.heldElsewhere) &&",
 	},
-	"keep a duplicate": {
+	"keep a key that has moved": {
 		File:    "roster/child.go",
 		Correct: "outdated || !mine && s.ownerRun.Held",
-		Broken:  "outdated || !mine && s.ownerRun.Held && !(BUG && !s.ownerRun.PID.IsZero())",
+		Broken:  "outdated || !mine && s.ownerRun.Held && !BUG",
 	},
 	"never drop a missing node": {
 		File:    "roster/view.go",
-		Correct: "return margin >= 0 &&",
-		Broken:  "return !BUG && margin >= 0 &&",
+		Correct: "return elected &&",
+		Broken:  "return !BUG && elected &&",
+	},
+	"let both halves win": {
+		File:    "roster/view.go",
+		Correct: "return v.bothSides ||",
+		Broken:  "return BUG || v.bothSides ||",
+	},
+	"keep running when cut off": {
+		File:    "roster/giveway.go",
+		Correct: "if !a.bothSides &&",
+		Broken:  "if !BUG && !a.bothSides &&",
 	},
 	"lose a removal in a merge": {
 		File:    "roster/internal/replica/replica.go",

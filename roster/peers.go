@@ -4,8 +4,10 @@ package roster
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -54,6 +56,11 @@ func (a *agent) checkNodes() {
 	for name, state := range a.nodes {
 		if state == nodeReachable && a.peers[name] == nil {
 			a.peers[name] = &peer{name: name}
+		}
+	}
+	for name := range a.ousted {
+		if a.members != nil && a.nodes[name] == nodeUnknown {
+			delete(a.ousted, name)
 		}
 	}
 	for name, p := range a.peers {
@@ -125,6 +132,7 @@ func (a *agent) tickPeers() {
 		p.silence++
 		if p.missing() {
 			p.missedFor++
+			a.probe(p)
 		}
 		if p.state == synced && !a.keys.Covers(p.olderClock) { // it has a change whose writer did not reach this node
 			p.state = syncing
@@ -144,28 +152,36 @@ func (a *agent) tickPeers() {
 }
 
 // settle drops the missing peers if the others agree, and updates what follows from the view.
-func (a *agent) settle() {
+func (a *agent) settle(at time.Time) {
 	for _, p := range a.peers {
 		if !p.missing() {
-			p.missedIn, p.missedFor = 0, 0
+			p.missedIn, p.missedFor, p.dead = 0, 0, false
 		} else if p.missedIn == 0 {
 			p.missedIn = a.round
 			a.announce = true
+			a.probe(p)
 		}
 	}
 	missing := a.names((*peer).missing)
 	if len(missing) > 0 && a.mayDropMissing() {
 		a.log.Warn("roster takes over the keys of unreachable nodes", "nodes", missing)
 		for _, name := range missing {
+			a.ousted[name] = a.peers[name].agent
 			a.dropPeer(a.peers[name])
 		}
 		missing = nil
 	}
-	a.awaits = a.awaited(a.status.Joined)
-	settled := len(a.awaits) == 0
+	cutOff := a.checkCutOff(at)
+	a.awaits = a.awaited(a.status.Joined && !a.givingWay)
+	settled := a.mayBegin() && len(a.awaits) == 0
+	joins := settled && !a.status.Joined
+	if a.givingWay && settled && !a.hasAbandoned() {
+		a.givingWay = false
+	}
 	now := status{
 		Joined:   a.status.Joined || settled,
-		Draining: a.node.Draining(a.view.self),
+		Draining: a.node.Draining(a.view.self) || a.givingWay,
+		CutOff:   cutOff,
 		Weight:   a.status.Weight,
 		Sees:     a.names((*peer).present),
 		Missing:  len(missing),
@@ -181,16 +197,30 @@ func (a *agent) settle() {
 		a.markAllDirty()
 	}
 	a.settled, a.sites = settled, sites
+	if settled {
+		a.voters, a.agreed = now.Sees, true
+	}
+	if joins {
+		a.inheritStrikes(at)
+	}
 }
 
 // obstacle returns why this node starts no new keys, or nil.
 func (a *agent) obstacle() error {
 	switch {
-	case a.margin() < 0:
-		return fmt.Errorf(`this node cannot reach most of the others, %v: restart them, or if they are gone for good, `+
+	case a.status.CutOff:
+		return fmt.Errorf(`this node is cut off from %v, which may be running the keys: restart them, or if they are gone for good, `+
 			`run "banyan node forget" for each`, a.names((*peer).missing))
+	case len(a.search.unreached) > 0:
+		return fmt.Errorf(`this node is alone, and nodes at %v may have the keys: restore the network or start them; `+
+			`if they are gone for good, run "banyan node forget" for each, or restart without the saved member list`,
+			a.search.unreached)
+	case !a.settled && len(a.awaits) == 0:
+		return errors.New("this node is looking for other nodes")
 	case !a.settled:
 		return fmt.Errorf("this node waits for %v", a.awaits)
+	case a.givingWay:
+		return errors.New("this node waits for the processes that it has stopped")
 	case !slices.ContainsFunc(a.sites, func(s site) bool { return s.eligible }):
 		return errAllDraining
 	}

@@ -176,7 +176,7 @@ func TestReportedEvenSplitHeals(t *testing.T) {
 		winner, err := banyan.Call(left, w.jobs.Of("both"), describe{})
 		w.check(err)
 		w.expectVersion("both", winner.Args.Version)
-	})
+	}, roster.RunTwiceInPartition())
 }
 
 // A node restarts under its name again and again, and dies at different stages of taking back its keys.
@@ -206,19 +206,24 @@ func TestReportedCrashLoopUnderOneName(t *testing.T) {
 	}
 }
 
-// Most nodes die at once, and their replacements have other names. No operator forgets the old ones.
+// Most nodes die at once, and their replacements have other names. No operator forgets the old ones. A loss of power
+// looks like a partition, so that takes the option.
 func TestReportedMajorityIsReplacedByNewNames(t *testing.T) {
-	simulate(t, 1, three, func(w *world) {
-		w.fill(30)
-		w.powerOff("a@sim")
-		w.powerOff("b@sim")
-		pass(5 * time.Second)
-		w.join("d@sim")
-		w.join("e@sim")
-		pass(10 * time.Second)
-		w.expectAgreement(30)
-		w.expectNoOverlap()
-	})
+	replace := func(lose func(*world, string), opts ...supervisor.ChildOption) {
+		simulate(t, 1, three, func(w *world) {
+			w.fill(30)
+			lose(w, "a@sim")
+			lose(w, "b@sim")
+			pass(5 * time.Second)
+			w.join("d@sim")
+			w.join("e@sim")
+			pass(10 * time.Second)
+			w.expectAgreement(30)
+			w.expectNoOverlap()
+		}, opts...)
+	}
+	replace((*world).kill)
+	replace((*world).powerOff, roster.RunTwiceInPartition())
 }
 
 // A node dies in the middle of a handover, while the old processes are still busy.

@@ -31,11 +31,19 @@ func init() {
 // concurrent use. Its methods act on the node of their context, which must be running its [Roster.Spec].
 type Roster[S, A any] struct{ d declaration }
 
+// RunTwiceInPartition is an option of [New] that gives up "at most one process for a key" for availability. A node that
+// is cut off keeps running its keys, although the others start them too, and each half of an even split runs all keys.
+// All nodes must agree on it.
+func RunTwiceInPartition() supervisor.ChildOption { return bothSides{supervisor.With()} }
+
+type bothSides struct{ supervisor.ChildOption }
+
 // New declares a roster. All nodes must use the same name for it. start is the constructor of a key's process. It runs
 // at each start, restart and move, and has 30 seconds unless [banyan.StartTimeout] sets another limit.
 //
 // The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade. The
 // options apply to each process, and may be [supervisor.Backoff], [supervisor.Shutdown] and [supervisor.With].
+// [RunTwiceInPartition] applies to the roster.
 func New[S, A any](
 	name string,
 	start func(ctx context.Context, self *banyan.Self, key string, args A) (S, error),
@@ -60,6 +68,10 @@ func New[S, A any](
 		}
 		return banyan.Cast(banyan.NoWait(self), ref, retire.Request[S]{})
 	}
+	r.d.bothSides = slices.ContainsFunc(opts, func(o supervisor.ChildOption) bool {
+		_, ok := o.(bothSides)
+		return ok
+	})
 	r.d.readOptions(r.d.child("", nil, nil))
 	return r
 }
@@ -84,7 +96,8 @@ func (r *Roster[S, A]) Add(ctx context.Context, key string, args A) error {
 }
 
 // Remove removes a key, and returns when all reachable nodes know that. The process then handles its queued messages,
-// and exits. A process may remove its own key.
+// and exits. A process may remove its own key, with its Self as ctx. It gets [ErrNotFound] if it has been replaced:
+// the key was removed or changed since it started, or its node has given way.
 func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 	if err := r.d.remove(ctx, key); err != nil {
 		return fmt.Errorf("roster %s: remove %.100q: %w", r.d.name, key, err)
@@ -93,13 +106,16 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 }
 
 // Sync makes the roster equal to the result of load. It adds and removes keys, and restarts the processes whose
-// arguments have changed. If load fails, or its result is invalid, nothing changes.
+// arguments have changed. If load fails, or its result exceeds the limits of a roster, nothing changes. An invalid
+// entry leaves its key as it is: Sync applies the others, and then returns an error that names it.
 //
 // Use it if a table or a file defines which keys should run. Call it on every node: at the start, after each change of
 // the source, and every few minutes, in case a node has died with an outdated result. If another node changes one of
 // the same keys while load runs, Sync calls load again.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
+	var invalid map[string]error
 	err := r.d.sync(ctx, func() (map[string][]byte, error) {
+		invalid = map[string]error{}
 		all, err := load(ctx)
 		if err != nil {
 			return nil, err
@@ -108,11 +124,15 @@ func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map
 		for key, args := range all {
 			encoded[key], err = r.d.encode(key, reflect.ValueOf(&args).Elem())
 			if err != nil {
-				return nil, fmt.Errorf("key %.100q: %w", key, err)
+				encoded[key], invalid[key] = nil, err
 			}
 		}
 		return encoded, nil
 	})
+	if err == nil && len(invalid) > 0 {
+		key := slices.Min(slices.Collect(maps.Keys(invalid)))
+		err = fmt.Errorf("skipped %d invalid entries and applied the rest: key %.100q: %w", len(invalid), key, invalid[key])
+	}
 	if err != nil {
 		return fmt.Errorf("roster %s: sync: %w", r.d.name, err)
 	}

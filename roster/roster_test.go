@@ -153,7 +153,7 @@ func TestBadInputChangesNothing(t *testing.T) {
 		expectError(w.t, w.jobs.Add(ctx, "k", large), "the limit is 65536")
 		expectIs(w.t, w.jobs.Remove(ctx, ""), banyan.ErrBadArgument)
 		expectIs(w.t, banyan.Cast(ctx, w.jobs.Of(""), crash{}), banyan.ErrBadArgument)
-		expectIs(w.t, w.jobs.Sync(ctx, loadOf(map[string]job{"k": {}, "": {}})), banyan.ErrBadArgument)
+		expectIs(w.t, w.jobs.Sync(ctx, loadOf(map[string]job{"k0": {}, "k1": {}, "k2": {}, "": {}})), banyan.ErrBadArgument)
 		expectError(w.t, w.jobs.Sync(ctx, loadOf(tooMany)), "it would have 100001 keys")
 		expectIs(w.t, w.jobs.Add(context.Background(), "k", job{}), banyan.ErrNoNode)
 		pass(time.Second)

@@ -29,6 +29,9 @@ type update struct {
 	Synced   bool  // the sender has applied all up to Ack; if not, it asks for the whole state
 	WantsAck bool
 
+	Ousted  banyan.PID // the receiver's agent, if the sender has taken over its keys
+	Compact bool       // the sender understands a replica.State from Compact
+
 	Status  status
 	Full    *replica.State // with it, Runs is complete
 	Changes []replica.Change
@@ -39,7 +42,8 @@ type update struct {
 // status is what an agent says about itself.
 type status struct {
 	Joined   bool // its view has been settled once
-	Draining bool
+	Draining bool // it takes no keys: its node drains, or it gives way
+	CutOff   bool // it is outvoted, and does not vote for a takeover
 	Stopping bool // it only waits for its processes to exit, and acknowledges nothing
 	Weight   float64
 	Sees     []banyan.Atom // its present peers
@@ -48,7 +52,7 @@ type status struct {
 
 func (s status) equal(o status) bool {
 	return s.Joined == o.Joined && s.Draining == o.Draining && s.Stopping == o.Stopping && s.Weight == o.Weight &&
-		s.Missing == o.Missing && slices.Equal(s.Sees, o.Sees)
+		s.CutOff == o.CutOff && s.Missing == o.Missing && slices.Equal(s.Sees, o.Sees)
 }
 
 // run is what an agent says about one key on its node. The zero value withdraws it.
@@ -61,6 +65,9 @@ type run struct {
 
 // Cast applies an update.
 func (m update) Cast(a *agent, _ *banyan.Self) error {
+	if m.Ousted == a.self.PID() {
+		a.giveWay("other nodes have taken them over", time.Now())
+	}
 	p := a.sessionWith(m.From)
 	if p == nil {
 		return nil
@@ -74,7 +81,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	p.silence = 0
 	p.received = m.Round
-	p.status = m.Status
+	p.status, p.compact = m.Status, m.Compact
 	if m.Clock != nil {
 		p.clock = m.Clock
 	}
@@ -83,6 +90,9 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	if m.Synced {
 		p.acked = m.Ack
+		if p.sentFull > 0 && m.Ack >= p.sentFull { // it has read an update of this session
+			delete(a.ousted, p.name)
+		}
 		return nil
 	}
 	p.acked = 0
@@ -179,12 +189,17 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		Ack:      p.received,
 		Synced:   p.state == synced,
 		WantsAck: news.wantsAck,
+		Ousted:   a.ousted[p.name],
+		Compact:  true,
 		Status:   a.status,
 		Changes:  news.changes,
 		Runs:     news.runs,
 	}
 	if p.owed == owedFull {
 		m.Full = new(a.keys.State())
+		if p.compact {
+			m.Full.Compact()
+		}
 		m.Changes = nil
 		m.Runs = a.allRuns()
 		m.WantsAck = true
@@ -229,6 +244,6 @@ type sendAgain struct{ Peer banyan.Atom }
 
 // greet asks the agent of a node, if there is one, for its state. The next tick repeats that.
 func (a *agent) greet(p *peer) {
-	hello := update{From: a.self.PID(), Round: a.round, Status: a.status}
+	hello := update{From: a.self.PID(), Round: a.round, Ousted: a.ousted[p.name], Compact: true, Status: a.status}
 	_ = banyan.Cast(banyan.NoWait(a.self), banyan.At[*agent](a.decl.processName(), p.name), hello)
 }

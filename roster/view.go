@@ -16,16 +16,20 @@ import (
 //
 // A node starts new keys only while its view is settled: every node that it counts is present and in sync, and none of
 // them sees a node that this one does not. A missing node counts until the others have agreed to drop it. A node that
-// is cut off gets no such agreement, so it keeps its own keys and takes no others.
+// is cut off gets no such agreement, and gives way.
+//
+// The nodes of the last settled view vote. The side with more than half of them wins, and of two halves the one with
+// the lowest name. A node that has come since has no vote, or each side could win by growing. No vote is needed if all
+// missing nodes are known to be dead.
 
 // Times are counted in ticks, so that a pause of this node does not look like the silence of others.
 const (
 	maxSilence         = 5  // after which a peer is missing, whatever the membership says
 	maxTransferSilence = 30 // the same while its whole state may be on the way
 
-	// Exactly half of the nodes cannot tell a failure of the others from a partition. They take over after this wait,
-	// which lets a node reconnect after a pause.
-	halfWait = 4
+	// takeoverWait is how long a node that may be running must have been missing before the others drop it. That is
+	// more than two seconds, so a node that is cut off has given way by then.
+	takeoverWait = 3
 )
 
 // round numbers the flushes of one agent.
@@ -54,6 +58,10 @@ type peer struct {
 	// While it is missing: the first round that was sent since, and the ticks that have passed.
 	missedIn  round
 	missedFor int
+	dead      bool // valid while it is missing: its node is known not to run
+	probing   bool // that is being checked
+
+	compact bool // see update.Compact
 
 	status status         // from its last update
 	runs   map[string]run // by key; up to date only while it is synced
@@ -97,6 +105,10 @@ func (p *peer) silent() bool {
 type view struct {
 	self  banyan.Atom
 	peers map[banyan.Atom]*peer
+
+	voters    []banyan.Atom // the peers of the last settled view, sorted
+	agreed    bool          // there has been a settled view; until then all peers vote
+	bothSides bool          // see RunTwiceInPartition
 }
 
 // names returns the peers for which want is true, sorted.
@@ -111,18 +123,27 @@ func (v view) names(want func(*peer) bool) []banyan.Atom {
 	return names
 }
 
-// margin returns by how many the present nodes, including this one, outnumber the missing ones.
-func (v view) margin() int {
-	margin := 1
-	for _, p := range v.peers {
-		if p.answers() {
-			margin++
-		} else if p.missing() {
-			margin--
-		}
+// wins reports whether this node and the voters for which supports is true prevail over the missing nodes.
+func (v view) wins(supports func(*peer) bool) bool {
+	missing := v.names((*peer).missing)
+	if !slices.ContainsFunc(missing, func(name banyan.Atom) bool { return !v.peers[name].dead }) {
+		return true
 	}
-	return margin
+	side := v.names(func(p *peer) bool { return v.votes(p) && supports(p) })
+	side = append(side, v.self)
+	if len(side) != len(missing) {
+		return len(side) > len(missing)
+	}
+	return v.bothSides || slices.Min(side) < missing[0]
 }
+
+func (v view) votes(p *peer) bool {
+	_, voter := slices.BinarySearch(v.voters, p.name)
+	return voter || !v.agreed || v.bothSides
+}
+
+// outvoted reports whether the missing nodes may take over the keys of this one.
+func (v view) outvoted() bool { return !v.wins((*peer).answers) }
 
 // confirmed returns the last round that all answering peers have applied.
 func (v view) confirmed() round {
@@ -154,17 +175,25 @@ func (v view) unseen() []banyan.Atom {
 // mayDropMissing reports whether the present nodes agree that the missing ones are gone. Each of them must have
 // answered since: one that is merely not suspected yet is no evidence.
 func (v view) mayDropMissing() bool {
-	margin, confirmed := v.margin(), v.confirmed()
+	confirmed := v.confirmed()
 	for _, p := range v.peers {
-		if p.missing() && (confirmed < p.missedIn || margin == 0 && p.missedFor < halfWait) {
+		if !p.missing() {
+			continue
+		}
+		if confirmed < p.missedIn {
+			return false
+		}
+		if !p.dead && p.missedFor < takeoverWait {
 			return false
 		}
 	}
-	return margin >= 0 && len(v.unseen()) == 0
+	// A peer that is outvoted may know of a later view, in which the missing nodes are the majority.
+	elected := v.wins(func(p *peer) bool { return p.answers() && !p.status.CutOff })
+	return elected && len(v.unseen()) == 0
 }
 
-// awaited returns the nodes that keep the view from being settled, sorted. A node that has not joined yet also waits
-// for those that it has greeted, and does not begin on the minority side of a partition.
+// awaited returns the nodes that keep the view from being settled, sorted. A node that has not joined yet, or has given
+// way, also waits for those that it has greeted, and does not begin on the minority side of a partition.
 func (v view) awaited(joined bool) []banyan.Atom {
 	names := v.names(func(p *peer) bool {
 		if !joined && (p.state == greeting && p.silence < maxSilence || p.present() && p.status.Missing > 0) {

@@ -91,6 +91,8 @@ type world struct {
 	nodes   map[string]*member
 	started map[string]bool // names that have ever run
 
+	configure func(*cluster.Config) // changes the nodes that start from now on; may be nil
+
 	mu        sync.Mutex
 	construct func(self *banyan.Self, key string) error // nil: it succeeds at once
 	live      map[string][]banyan.PID
@@ -189,13 +191,17 @@ func (w *world) joinWithoutRoster(name string) *member {
 	}
 	slices.Sort(seeds)
 	m := &member{node: node, ctx: node.Context(context.Background())}
-	var err error
-	m.members, err = cluster.Start(m.ctx, node, cluster.Config{
+	config := cluster.Config{
 		Secret:    "a secret that is long enough",
 		Listen:    address(name),
 		Network:   w.sim.Host(name),
 		Discovery: []cluster.Discovery{discover.Static(seeds...)},
-	})
+	}
+	if w.configure != nil {
+		w.configure(&config)
+	}
+	var err error
+	m.members, err = cluster.Start(m.ctx, node, config)
 	w.check(err)
 	w.nodes[name] = m
 	return m

@@ -45,7 +45,7 @@ type write struct {
 
 // Call applies the edits, and defers the reply.
 func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
-	if a.margin() < 0 {
+	if a.status.CutOff {
 		return nil, a.obstacle()
 	}
 	if !a.status.Joined { // it has been restarted since the caller has looked
@@ -54,6 +54,9 @@ func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
 	w := &write{round: a.round, exclusive: m.Exclusive}
 	var edits []edit
 	for _, e := range m.Edits {
+		if e.New == nil && a.replaced(e.Key, self.Caller()) {
+			return nil, fmt.Errorf("this process has been replaced: %w", ErrNotFound)
+		}
 		current := a.keys.Get(e.Key).Data
 		if bytes.Equal(current, e.Old) {
 			edits = append(edits, e)
@@ -75,6 +78,15 @@ func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
 	w.reply = banyan.Defer[[]string](self)
 	a.writes = append(a.writes, w)
 	return nil, nil
+}
+
+// replaced reports whether pid is a process of a key that now belongs to another process, or will.
+func (a *agent) replaced(key string, pid banyan.PID) bool {
+	c := a.children[key]
+	if c == nil || c.phase < starting || pid.IsZero() || c.attempt.pid() != pid {
+		return false
+	}
+	return c.superseded || c.abandoned || !bytes.Equal(c.args, a.keys.Get(key).Data)
 }
 
 // checkGrowth refuses edits that take a roster over its limits. One that is over them may shrink.

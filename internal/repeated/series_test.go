@@ -5,6 +5,7 @@ package repeated
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 )
@@ -25,10 +26,26 @@ func TestSeries(t *testing.T) {
 	for _, step := range []struct {
 		text  string
 		after time.Duration
-	}{{"no table", 0}, {"no row 1", 0}, {"no row 2", 2 * time.Hour}} {
+		times int
+	}{{"no table", 0, 1}, {"no row 1", 0, 1201}, {"no table", 0, 2}, {"no row 2", 2 * time.Hour, 1}} {
 		now = now.Add(step.after)
-		if n, say := s.Count(step.text, now); n != 1 || !say {
+		if n, say := s.Count(step.text, now); n != step.times || say != (n <= atFirst) {
 			t.Errorf("%s: %d, %v", step.text, n, say)
+		}
+	}
+}
+
+func TestDifferentTextsAreRateLimited(t *testing.T) {
+	for _, texts := range []int{2, 1000} {
+		var s Series
+		said := 0
+		for i := range 10_000 {
+			if _, say := s.Count(strings.Repeat("x", i%texts), time.Unix(0, 0)); say {
+				said++
+			}
+		}
+		if said > 200 {
+			t.Errorf("%d texts were logged %d times", texts, said)
 		}
 	}
 }

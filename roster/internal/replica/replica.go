@@ -3,6 +3,7 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"maps"
@@ -35,6 +36,23 @@ type Change struct {
 type State struct {
 	Clock  Clock
 	Values map[string][]Value
+}
+
+// Compact omits the Data of each value that equals the first of its key, so that equal concurrent writes take the space
+// of one. Merge restores it.
+func (s State) Compact() {
+	for key, values := range s.Values {
+		if len(values) == 1 {
+			continue
+		}
+		values = slices.Clone(values)
+		for i := 1; i < len(values); i++ {
+			if bytes.Equal(values[i].Data, values[0].Data) {
+				values[i].Data = nil
+			}
+		}
+		s.Values[key] = values
+	}
 }
 
 // Map is a replica. It is not safe for concurrent use.
@@ -137,6 +155,9 @@ func (m *Map) Merge(other State) (changed []string) {
 	}
 	for key, theirs := range other.Values {
 		for _, v := range theirs {
+			if len(v.Data) == 0 {
+				v.Data = theirs[0].Data
+			}
 			if !m.clock.has(v.Dot) {
 				m.set(key, append(slices.Clone(m.values[key]), v))
 				changed = append(changed, key)
@@ -158,6 +179,11 @@ func (m *Map) set(key string, values []Value) {
 		return
 	}
 	slices.SortFunc(values, func(a, b Value) int { return cmp.Compare(a.Dot.Origin, b.Dot.Origin) })
+	for i := 1; i < len(values); i++ {
+		if bytes.Equal(values[i].Data, values[0].Data) {
+			values[i].Data = values[0].Data // one copy in memory
+		}
+	}
 	m.values[key] = values
 	m.size += len(key) + len(values[0].Data)
 }

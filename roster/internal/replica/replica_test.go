@@ -79,3 +79,21 @@ func TestOneOfTwoConcurrentPutsIsOutranked(t *testing.T) {
 		t.Errorf("a has %v, b has %v", a.values, b.values)
 	}
 }
+
+func TestEqualConcurrentPutsAreSentOnce(t *testing.T) {
+	m := New(9)
+	for origin, data := range []string{"same", "other", "same", "same"} {
+		m.Apply(New(uint64(origin)).Put("k", []byte(data)))
+	}
+	state := m.State()
+	state.Compact()
+	size := 0
+	for _, v := range state.Values["k"] {
+		size += len(v.Data)
+	}
+	received := New(10)
+	received.Merge(state)
+	if size != len("same")+len("other") || !reflect.DeepEqual(received.values, m.values) {
+		t.Errorf("%d bytes were sent, and %v became %v", size, m.values, received.values)
+	}
+}
