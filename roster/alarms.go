@@ -32,7 +32,7 @@ func (d *directory) readings(on string) (list []alarmhook.Reading) {
 			On:     on,
 			Over:   true,
 			Text:   d.obstacle.Error(),
-			Advice: "This node keeps its own keys, and starts no others. Check the nodes that it names.",
+			Advice: "This node starts no keys, and stops its own if it is cut off. Check the nodes that it names.",
 		})
 	}
 	var first string

@@ -37,11 +37,12 @@
 // that joins gets its share, and no other key moves. A node that drains hands its keys over. A process has a new state
 // after each start.
 //
-// # A key can run twice
+// # A node that is cut off gives way
 //
-// Among nodes that can reach each other, a key has at most one process: the old one exits before the new one starts.
-// A node that is paused or cut off keeps running its keys, and the others start them too. The duplicates stop when it
-// returns. If a key must never run twice, or must keep its state, use an entity of package place.
+// A key has at most one process: the old one exits before the new one starts. A node that is cut off stops its keys,
+// and the others then start them. Of two equal halves, the one with the lowest node name continues. A node that was
+// paused stops its processes as soon as it learns that they were replaced, so they can overlap for a moment. If that
+// must never happen, use an entity of package place. [RunTwiceInPartition] keeps the keys running on both sides.
 //
 // # Keys are in memory
 //

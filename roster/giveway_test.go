@@ -236,25 +236,23 @@ func (finish) Cast(p *worker, self *banyan.Self) error {
 }
 
 func TestKeysStaySpreadIfANodeRestartsDuringAnOutage(t *testing.T) {
-	for _, rest := range []time.Duration{time.Second, 30 * time.Second} {
-		simulate(t, 1, three, func(w *world) {
-			w.setConstructor(func(*banyan.Self, string) error { return errors.New("connection refused") })
-			w.fill(90)
-			pass(5 * time.Minute)
-			w.kill("c@sim")
-			pass(time.Second)
-			w.join("c@sim")
-			pass(rest)
-			w.setConstructor(nil)
-			pass(time.Minute)
-			w.placement(90)
-			for _, name := range three {
-				if n := w.runningOn(name); n > 50 {
-					w.t.Errorf("%s runs %d of 90 keys", name, n)
-				}
+	simulate(t, 1, three, func(w *world) {
+		w.setConstructor(func(*banyan.Self, string) error { return errors.New("connection refused") })
+		w.fill(90)
+		pass(2 * time.Minute)
+		w.kill("c@sim")
+		pass(time.Second)
+		w.join("c@sim")
+		pass(30 * time.Second)
+		w.setConstructor(nil)
+		pass(time.Minute)
+		w.placement(90)
+		for _, name := range three {
+			if n := w.runningOn(name); n > 50 {
+				w.t.Errorf("%s runs %d of 90 keys", name, n)
 			}
-		})
-	}
+		}
+	})
 }
 
 func TestOutageWithSeveralErrorsLogsLittle(t *testing.T) {

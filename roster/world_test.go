@@ -91,6 +91,7 @@ type world struct {
 	nodes   map[string]*member
 	started map[string]bool // names that have ever run
 
+	unplugged map[string]bool       // nodes that have lost power
 	configure func(*cluster.Config) // changes the nodes that start from now on; may be nil
 
 	mu        sync.Mutex
@@ -107,12 +108,13 @@ type world struct {
 func simulate(t *testing.T, seed uint64, names []string, f func(w *world), opts ...supervisor.ChildOption) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t:       t,
-			nodes:   map[string]*member{},
-			started: map[string]bool{},
-			live:    map[string][]banyan.PID{},
-			dead:    map[*banyan.Node]bool{},
-			starts:  map[banyan.Atom]int{},
+			t:         t,
+			nodes:     map[string]*member{},
+			started:   map[string]bool{},
+			unplugged: map[string]bool{},
+			live:      map[string][]banyan.PID{},
+			dead:      map[*banyan.Node]bool{},
+			starts:    map[banyan.Atom]int{},
 		}
 		w.jobs = roster.New("jobs", w.newWorker, opts...)
 		w.sim = banyantest.Cluster(t, banyantest.Nodes("seed@sim"), banyantest.Seed(seed), banyantest.LogFilter(w.record),
@@ -177,6 +179,14 @@ func (w *world) check(err error) {
 // joinWithoutRoster starts a member of the cluster.
 func (w *world) joinWithoutRoster(name string) *member {
 	w.t.Helper()
+	if w.unplugged[name] {
+		delete(w.unplugged, name)
+		for other := range w.started {
+			if other != name && !w.unplugged[other] {
+				w.sim.Heal(name, other)
+			}
+		}
+	}
 	var node *banyan.Node
 	if w.started[name] {
 		node = w.sim.Restart(name)
@@ -235,6 +245,8 @@ func (w *world) kill(name string) {
 func (w *world) powerOff(name string) {
 	w.forgetNode(name)
 	w.sim.PowerOff(name)
+	w.sim.Isolate(name) // or its host would refuse connections, which proves that the node is dead
+	w.unplugged[name] = true
 }
 
 // leave stops a node as boot.Main does.
