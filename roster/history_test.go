@@ -157,7 +157,10 @@ func (h *history) loseNode() {
 	case 1:
 		h.powerOff(name)
 	default:
-		_ = h.leave(name) // a minority cannot hand over
+		err := h.leave(name)
+		if !h.cuts && len(h.lost) == 1 && len(h.started) == len(h.nodes)+1 { // a minority cannot hand over
+			h.check(err)
+		}
 	}
 }
 
@@ -174,8 +177,8 @@ func (h *history) partition() {
 	}
 }
 
-// splitHealthy partitions a cluster that has no other fault. The side that must lose stops all its keys before the other
-// starts them, and none of its processes is left after the heal.
+// splitHealthy partitions a cluster that has no other fault. The side that must lose stops all its keys before the
+// other starts them, and none of its processes is left after the heal.
 func (h *history) splitHealthy() {
 	h.heal()
 	h.applyRemedy()

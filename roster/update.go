@@ -90,7 +90,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	if m.Synced {
 		p.acked = m.Ack
-		if p.sentFull > 0 && m.Ack >= p.sentFull { // it has read an update of this session
+		if p.sentFull > 0 && m.Ack >= p.sentFull { // it has read an update that was sent since it was dropped
 			delete(a.ousted, p.name)
 		}
 		return nil
