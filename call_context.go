@@ -190,7 +190,15 @@ func (p *Self) cancelContext() {
 // lifeContext is the process's lifetime.
 type lifeContext struct {
 	context.Context
-	end context.CancelFunc
+	end   context.CancelFunc
+	watch func(delta int32) // see WatchGoroutines
+}
+
+// count reports that a goroutine of Go starts, or has returned.
+func (l *lifeContext) count(delta int32) {
+	if l.watch != nil {
+		l.watch(delta)
+	}
 }
 
 // Context is the process's lifetime: it is cancelled when the process is to end, and may be given to goroutines. It
@@ -213,12 +221,12 @@ func (p *Self) life() *lifeContext {
 	if p.dead.Load() {
 		ctx, end := context.WithCancel(p.node.Context(context.Background()))
 		end()
-		return &lifeContext{ctx, end}
+		return &lifeContext{Context: ctx, end: end}
 	}
 	r := p.related()
 	if r.life == nil {
 		ctx, end := context.WithCancel(p.node.Context(context.Background()))
-		r.life = &lifeContext{ctx, end}
+		r.life = &lifeContext{Context: ctx, end: end}
 		if p.exit != nil {
 			end()
 		}
@@ -234,7 +242,10 @@ func (p *Self) Go(fn func(ctx context.Context) error) {
 	}
 	carried, _ := carry.From(p) // too large only if an interceptor has made it so
 	ctx := carried.Into(p.ownedLife())
-	p.node.goroutines.start(func() {
+	life := p.life()
+	life.count(1)
+	started := p.node.goroutines.start(func() {
+		defer life.count(-1)
 		ok := false
 		defer func() {
 			if !ok {
@@ -247,4 +258,7 @@ func (p *Self) Go(fn func(ctx context.Context) error) {
 			p.receiveExit(p.pid, err, exitStop)
 		}
 	})
+	if !started {
+		life.count(-1)
+	}
 }

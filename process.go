@@ -165,6 +165,9 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			for b.pos < len(b.env) {
 				if p.dead.leaving() { // looked at for each message: an exit signal does not wait for those behind
 					p.letGo(b)
+					if p.stays() {
+						continue
+					}
 					p.finish()
 					return false
 				}
@@ -209,6 +212,9 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 		case p.exit != nil || p.dead.leaving():
 			p.mu.Unlock()
 			b.free()
+			if p.stays() {
+				continue
+			}
 			p.finish()
 			return false
 		case (total >= quantum || enough) && (p.firstState == firstFull || p.outer != nil):

@@ -98,7 +98,7 @@ func panicReason(v any) error {
 func (p *Self) finish() {
 	st := p.starting.Load()
 	p.mu.Lock()
-	reason := p.exit
+	reason, d := p.exit, p.departing()
 	last := !p.dead.Load() && !p.ending && st == nil
 	if last {
 		p.ending = true // from here on exit signals do nothing: what Terminate calls must not be broken off
@@ -106,6 +106,9 @@ func (p *Self) finish() {
 	p.mu.Unlock()
 	if p.stopped && (reason == nil || st != nil) {
 		reason = p.reasonOfStop(soundReason(reasonOrNormal(p.stopWhy)))
+	}
+	if reason == nil && d != nil {
+		reason = d.reason
 	}
 	if reason == nil { // see stopAfterTurn
 		reason = ErrShutdown
@@ -129,6 +132,10 @@ func (p *Self) finish() {
 		g := p.gate()
 		if g != nil {
 			g.Terminating(reason)
+		}
+		if d != nil {
+			d.Terminating()
+			defer p.park(d)
 		}
 		p.terminate(&reason)
 		if g != nil {
@@ -196,8 +203,12 @@ func (p *Self) declareDead(reason error) {
 	if rel != nil && rel.idleStop != nil {
 		left = p.countLeft(rel.idleStop, first, outer, mine)
 	}
+	departs := rel != nil && rel.departure != nil
+	if departs {
+		rel.leave = rel.departure.Take
+	}
 	leaves := rel != nil && rel.leave != nil && mine && !p.killed &&
-		(!Abnormal(reason) || rel.gate != nil && p.starting.Load() == nil) // a gate keeps the casts behind a crash
+		(!Abnormal(reason) || departs || rel.gate != nil && p.starting.Load() == nil) // a gate keeps the casts behind a crash
 	var notes []envelope
 	if leaves {
 		notes = p.takeNotes(&first, outer)

@@ -55,7 +55,7 @@ func (p *Self) enqueue(e *envelope, co *sched.Coro, force bool) (crowded bool, e
 // put is enqueue for one who wakes the process himself, if wake says so.
 func (p *Self) put(e *envelope, force bool) (wake, crowded bool, err error) {
 	p.mu.Lock()
-	if p.dead.Load() {
+	if p.dead.leaving() && p.refuses(e) {
 		p.mu.Unlock()
 		return false, false, ErrNoProcess
 	}

@@ -31,6 +31,7 @@ type relations struct {
 	exposed      bool              // see expose
 	leave        func([]Leftover)  // see Leftovers
 	idleStop     *idleStop
+	departure    *departure
 	last         string        // type of the message in which the process asked to stop
 	showState    func() string // of a state machine
 	life         *lifeContext

@@ -108,7 +108,7 @@ func (t *Timer) cast() {
 	_, _ = p.enqueue(&e, nil, true) // the process is dead, then nobody wants it
 }
 
-// timerCast is the gen of the envelope of a cast that a timer has sent.
+// timerCast is the gen of the envelope of a cast or a plain message that a timer has sent.
 const timerCast = 1
 
 func (t *Timer) begin(d time.Duration) *Timer {
@@ -187,7 +187,9 @@ func (t *Timer) fire() {
 		p.informEnvelope(envelope{rec: tickRecord, ptr: unsafe.Pointer(t)})
 		return
 	}
-	p.inform(t.m)
+	e := infoEnvelope(t.m)
+	e.gen = timerCast
+	p.informEnvelope(e)
 }
 
 // taken starts the next interval when a tick is handled.

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+// A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
+// runs Terminate, and is then parked: its mailbox still accepts messages, until all senders know that it leaves.
+
+// courier takes the casts of a departing server. Its methods are called on the server's turn, in this order.
+type courier interface {
+	// Accepts reports whether the queued casts can go to the successor.
+	Accepts(casts []Leftover) bool
+	// Declined ends the departure: the server has messages that only it can handle, and continues.
+	Declined()
+	// Terminating precedes Terminate.
+	Terminating()
+	// Park follows Terminate. The server exits when it returns.
+	Park()
+	// Take replaces the function of the option Leftovers. It is also called after a crash.
+	Take(casts []Leftover)
+}
+
+// departure is guarded by the server's mu.
+type departure struct {
+	courier
+	reason error
+	sealed bool // the mailbox refuses casts that cannot go to another node
+}
+
+func (p *Self) depart(reason error, c courier) {
+	p.mu.Lock()
+	if !p.dead.Load() && !p.ending {
+		p.related().departure = &departure{courier: c, reason: reason}
+	}
+	p.mu.Unlock()
+	p.stopAfterTurn()
+}
+
+// departing returns the departure, or nil. With mu held.
+func (p *Self) departing() *departure {
+	if p.ext == nil {
+		return nil
+	}
+	return p.ext.departure
+}
+
+// refuses reports whether a process that is leaving no longer takes a message. With mu held.
+func (p *Self) refuses(e *envelope) bool {
+	if d := p.departing(); d != nil && d.sealed && e.rec.kind == kindCast && e.rec.wire.Load() == nil {
+		return true
+	}
+	return p.dead.Load()
+}
+
+// stays cancels a departure that would lose queued messages. It is called between turns, before finish.
+func (p *Self) stays() bool {
+	p.mu.Lock()
+	d := p.departing()
+	if d == nil || p.dead.v.Load() != endsAfterTurn {
+		p.mu.Unlock()
+		return false
+	}
+	casts, portable := p.queuedCasts()
+	d.sealed = portable
+	p.mu.Unlock()
+	if portable && d.Accepts(casts) {
+		return false
+	}
+	p.mu.Lock()
+	stays := p.dead.v.CompareAndSwap(endsAfterTurn, endsLater)
+	if stays {
+		p.ext.departure = nil
+	}
+	p.mu.Unlock()
+	if stays {
+		d.Declined()
+	}
+	return stays
+}
+
+// queuedCasts returns the casts in the mailbox, except those of timers. portable is false if it has a plain message, or
+// a cast that is not registered. With mu held, on the server's turn.
+func (p *Self) queuedCasts() (casts []Leftover, portable bool) {
+	var queues [][]envelope
+	if b := p.inner; b != nil {
+		queues = append(queues, b.env[b.pos:])
+	}
+	if p.firstState == firstFull {
+		queues = append(queues, []envelope{p.first})
+	}
+	if p.outer != nil {
+		queues = append(queues, p.outer.env)
+	}
+	for _, queue := range queues {
+		for i := range queue {
+			e := &queue[i]
+			if e.gen == timerCast || countUnanswered(queue[i:i+1]) == 0 {
+				continue
+			}
+			if e.rec.kind != kindCast || e.rec.wire.Load() == nil {
+				return nil, false
+			}
+			casts = append(casts, e.leftover())
+		}
+	}
+	return casts, true
+}
+
+// park keeps a departing server's mailbox open. Its goroutines stop meanwhile, unless they may have replies to give.
+func (p *Self) park(d *departure) {
+	if p.owed() == 0 {
+		p.life().end()
+	}
+	d.Park()
+}
+
+// Depart stops a server before its next message, and gives its queued casts to c. It interrupts nothing.
+func (internals) Depart(p *Self, reason error, c courier) { p.depart(reason, c) }
+
+// WatchGoroutines has f called with 1 before each goroutine of Go starts, and with -1 when it has returned. Call it
+// first in the constructor.
+func (internals) WatchGoroutines(p *Self, f func(delta int32)) { p.life().watch = f }
