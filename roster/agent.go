@@ -27,7 +27,7 @@ import (
 //
 //  1. settle decides which nodes count (view.go, peers.go).
 //  2. reconcile claims, starts and stops the keys that may be affected (child.go), and publishes where they run
-//     (directory.go).
+//     (directory.go). A stop (stop.go) waits for the casts in flight (fence.go), and passes them on (parcel.go).
 //  3. sendUpdates tells the peers (update.go).
 //  4. Writes that all peers have applied are answered (write.go).
 
@@ -75,6 +75,11 @@ type agent struct {
 	unconfirmed []claim               // oldest first
 	queued      []*child              // they wait for starting to fall; oldest first
 	failures    repeated.Series
+
+	fencing     []*attempt // withdrawn, and not yet fenced; oldest first
+	fenceRound  round      // of the last withdrawal
+	pollsFences bool       // a pollFences is on its way
+	parcels     int        // children that have one
 
 	tickQueued atomic.Bool // so that a stall of the agent counts as one tick
 
@@ -136,11 +141,15 @@ func (a *agent) Info(_ *banyan.Self, m any) error {
 			p.congested = false
 			a.flushSoon()
 		}
+	case pollFences:
+		a.pollsFences = false
+		a.flushSoon()
 	case wake:
 		a.markDirty(m.Key)
 	case cluster.Event, banyan.NodeUp, banyan.NodeDraining:
 		a.checkNodes()
 	case banyan.Down:
+		a.probeReturned(m.Monitor)
 		a.peerDown(m)
 	case banyan.Exit:
 		a.exited(m.From, cmp.Or(m.Reason, banyan.ErrNormal))
@@ -190,16 +199,18 @@ func (a *agent) keyChanged(key string) {
 func (a *agent) flush() {
 	a.flushing = false
 	a.settle()
+	a.completeFences()
 	a.reconcileAll(time.Now())
+	a.passFences()
 	a.dir.setState(a.status.Joined, a.writer(), a.obstacle())
 	a.sendUpdates()
 	a.answerWrites()
-	if a.held == 0 || a.obstacle() == errAllDraining || !a.status.Draining {
+	if a.held+a.parcels == 0 || a.obstacle() == errAllDraining || !a.status.Draining {
 		a.releaseDrains()
 	}
 }
 
-// awaitHandover delays a drain until other nodes have claimed the keys, and the local processes have exited.
+// awaitHandover delays a drain until other nodes have claimed the keys, and have the casts of the local processes.
 func (a *agent) awaitHandover(ctx context.Context) error {
 	var done banyan.Latch
 	defer context.AfterFunc(a.self.Context(), done.Open)()

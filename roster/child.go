@@ -7,12 +7,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/roster/internal/handover"
 )
 
 // A node claims a key before it starts it, and starts it when all present peers have acknowledged the claim and none
 // of them holds the key. An ack follows the peer's own claims, so of two nodes that claim a key, at least one sees the
 // other. The node that is not the owner gives way. A running process is stopped only after the owner has claimed its
-// key, so a move takes one round trip.
+// key, and has reserved a slot for the constructor. stop.go does the rest.
 
 const (
 	failuresPerStrike = 3                // with each strike, the key goes to a node that has fewer
@@ -21,6 +22,7 @@ const (
 
 	// At most maxStarting constructors run at once. One that has run for slowStart no longer counts, because it may
 	// be waiting for a key that has not started. From then on it is also interrupted if its key moves.
+	// A reserved slot counts for as long.
 	maxStarting = 1024
 	slowStart   = time.Second
 )
@@ -31,7 +33,7 @@ const (
 	idle     phase = iota // only its failures are remembered
 	claimed               // it waits for acks, for other nodes to release it, or for its backoff
 	starting              // its constructor runs
-	running
+	running               // its PID is published, also in the first phases of a handover
 	stopping
 )
 
@@ -46,11 +48,14 @@ type child struct {
 	granted   bool  // it has started under this claim, so a restart needs no settled view
 	queued    bool  // it is in agent.queued
 
-	attempt *attempt // valid from starting to stopping
-	counted bool     // it is in agent.starting
-	// Its process has been sent a retire, and an exit signal.
-	retired, interrupted bool
-	killAt               time.Time // zero until it is asked to exit
+	ready   bool      // it is claimed, and may start as soon as the other nodes have released it
+	readyAt time.Time // valid if ready
+
+	attempt     *attempt  // valid from starting until its goroutines have returned
+	counted     bool      // it is in agent.starting
+	interrupted bool      // its process has been sent an exit signal
+	killAt      time.Time // valid if its start was interrupted
+	parcel      *parcel   // nil unless casts wait for the next process
 
 	failures  int // in a row
 	failure   string
@@ -76,6 +81,7 @@ func (c *child) run() run {
 		return run{}
 	}
 	r := run{Held: c.phase != idle, Strikes: c.failures / failuresPerStrike}
+	r.Ready, r.Parcel = c.ready, c.parcel != nil
 	if c.phase == running {
 		r.PID = c.attempt.pid()
 	} else {
@@ -140,7 +146,7 @@ func (a *agent) reconcile(key string, confirmed round, now time.Time) {
 			s = a.survey(key)
 		}
 		a.announceRun(c)
-		if c.phase == idle && c.failures == 0 {
+		if c.phase == idle && c.failures == 0 && c.parcel == nil {
 			c.stopTimer()
 			delete(a.children, key)
 		}
@@ -178,14 +184,21 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		if c.failures > 0 {
 			a.wakeAt(c, c.since.Add(pardonAfter))
 		}
+		return a.expireParcel(c, args, s, now)
 	case claimed:
+		if a.lingers(c, now) {
+			return false
+		}
 		ownerTakesIt := s.owner != "" && (a.settled || s.ownerRun.Held || !c.granted) // in a minority it could not
 		if outdated || !mine && ownerTakesIt {
 			a.enter(c, idle, now)
 			return true
 		}
-		if !s.heldElsewhere && (c.granted || a.settled && c.claimedIn <= confirmed) {
-			a.startWhenDue(c, now)
+		if c.ready && now.Sub(c.readyAt) >= slowStart {
+			a.uncount(c)
+		}
+		if c.granted || a.settled && c.claimedIn <= confirmed {
+			a.startWhenDue(c, s.heldElsewhere, now)
 		}
 	case starting:
 		if now.Sub(c.since) >= slowStart {
@@ -195,9 +208,9 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			}
 		}
 	case running:
-		if unwanted {
-			a.enter(c, stopping, now)
-			return true
+		if goal := a.goal(c, args, s); goal != handover.Stay || c.attempt.stop.Phase != handover.Serving {
+			a.continueStop(c, goal, exitReason(c, args), now)
+			return c.phase != running
 		}
 		if c.failures > 0 && now.Sub(c.since) >= stableAfter {
 			c.forgetFailures()
@@ -207,7 +220,7 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			a.wakeAt(c, c.since.Add(stableAfter))
 		}
 	case stopping:
-		a.continueStop(c, now)
+		a.continueStop(c, a.goal(c, args, s), exitReason(c, args), now)
 	}
 	return false
 }
@@ -234,22 +247,31 @@ func (a *agent) enter(c *child, next phase, now time.Time) {
 	}
 	if next == idle {
 		a.held--
+		a.uncount(c)
 	}
+	c.ready = false
 	c.phase, c.since = next, now
 }
 
-func (a *agent) startWhenDue(c *child, now time.Time) {
+// startWhenDue starts a key, or reserves a slot for it while another node still holds it.
+func (a *agent) startWhenDue(c *child, heldElsewhere bool, now time.Time) {
 	switch {
 	case now.Before(c.notBefore):
 		a.wakeAt(c, c.notBefore)
-	case a.starting < maxStarting:
+	case !c.ready && a.starting >= maxStarting:
+		if !c.queued {
+			c.queued = true
+			a.queued = append(a.queued, c)
+		}
+	case !heldElsewhere:
 		c.granted = true
 		a.enter(c, starting, now)
 		a.start(c)
 		a.wakeAt(c, now.Add(slowStart))
-	case !c.queued:
-		c.queued = true
-		a.queued = append(a.queued, c)
+	case !c.ready:
+		c.ready, c.readyAt = true, now
+		a.count(c)
+		a.wakeAt(c, now.Add(slowStart))
 	}
 }
 

@@ -29,10 +29,8 @@ type declaration struct {
 	name     string
 	argsType reflect.Type
 
-	// child returns the spec for one start. Its process calls begin before the constructor.
-	child func(key string, args []byte, begin func(*banyan.Self)) supervisor.Spec
-	// retire casts a retire of the right type.
-	retire func(self *banyan.Self, pid banyan.PID) error
+	// child returns the spec for one start.
+	child func(key string, args []byte, t *attempt) supervisor.Spec
 
 	// From the options.
 	backoff        restart.Backoff

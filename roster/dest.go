@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -66,21 +67,29 @@ func (d dest[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 }
 
 func (d dest[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
-	dir, pid, err := d.find(ctx, a)
-	if err != nil {
-		return nil, err
+	for {
+		dir, pid, err := d.find(ctx, a)
+		if err != nil {
+			return nil, err
+		}
+		ref, err := banyan.RefOf[S](banyan.NodeOf(ctx), pid)
+		if err != nil {
+			return nil, err
+		}
+		if !a.Cast { // a call that comes too late is refused, and repeated
+			return &trial[S]{dir, d.key, ref, nil}, nil
+		}
+		if casts := dir.beginCast(d.key, pid); casts != nil {
+			return &trial[S]{dir, d.key, ref, casts}, nil
+		}
 	}
-	ref, err := banyan.RefOf[S](banyan.NodeOf(ctx), pid)
-	if err != nil {
-		return nil, err
-	}
-	return &trial[S]{dir, d.key, ref}, nil
 }
 
 type trial[S any] struct {
-	dir *directory
-	key string
-	ref banyan.Ref[S]
+	dir   *directory
+	key   string
+	ref   banyan.Ref[S]
+	casts *atomic.Int32 // it counts this one; nil for a call
 }
 
 func (t *trial[S]) Target() banyan.Ref[S] { return t.ref }
@@ -88,6 +97,9 @@ func (*trial[S]) Hedge() time.Duration    { return 0 }
 func (*trial[S]) Unmeasured()             {}
 
 func (t *trial[S]) End(err error, _ banyan.Load) {
+	if t.casts != nil {
+		t.casts.Add(-1)
+	}
 	if t.ref.Failed(err) && isGone(err) {
 		t.dir.markGone(t.key, t.ref.PID())
 	}

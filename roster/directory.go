@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -28,6 +29,8 @@ type location struct {
 	args []byte     // nil if the key is not in the roster
 	pid  banyan.PID // zero while it does not run
 	gone bool       // a caller has found that pid has exited, or cannot be reached
+
+	casts *atomic.Int32 // those that are being sent to pid; nil if that is zero
 
 	// While it does not run: its last failure, and whether it has failed repeatedly on every node.
 	failure  string
@@ -55,7 +58,8 @@ type directory struct {
 	failing       map[string]bool          // the keys whose location is failing
 	keys          map[string]location      // nil until the first agent starts
 	waiting       map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
-	kept          *replica.Map             // from the last agent, if it has stopped in order
+	withdrawn     []withdrawal
+	kept          *replica.Map // from the last agent, if it has stopped in order
 }
 
 type directories struct{ byName sync.Map }
@@ -125,7 +129,12 @@ func (d *directory) publish(key string, l location) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if old := d.keys[key]; old.pid == l.pid {
-		l.gone = old.gone
+		l.gone, l.casts = old.gone, old.casts
+	} else {
+		d.withdraw(old)
+	}
+	if l.casts == nil && !l.pid.IsZero() {
+		l.casts = new(atomic.Int32)
 	}
 	if l.args == nil {
 		delete(d.keys, key)

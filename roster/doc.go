@@ -34,8 +34,8 @@
 //	err = feeds.Remove(ctx, "weather")
 //
 // Each key runs on one node, which restarts it when it exits. The keys of a node that dies start on the others. A node
-// that joins gets its share, and no other key moves. A node that drains hands its keys over. A process has a new state
-// after each start.
+// that joins gets its share, and no other key moves. A node that drains hands its keys over. Queued calls and casts
+// follow a key that moves, and Terminate gets [ErrMoved]. A process has a new state after each start.
 //
 // # A key can run twice
 //

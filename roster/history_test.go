@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -256,13 +257,28 @@ func (h *history) expectConvergence() {
 var bugs = inject.Switched{
 	"start next to the old process": {
 		File:    "roster/child.go",
-		Correct: "if !s.heldElsewhere &&",
-		Broken:  "if (BUG || !s.heldElsewhere) &&",
+		Correct: "case !heldElsewhere:",
+		Broken:  "case BUG || !heldElsewhere:",
 	},
 	"keep a duplicate": {
-		File:    "roster/child.go",
-		Correct: "outdated || !mine && s.ownerRun.Held",
-		Broken:  "outdated || !mine && s.ownerRun.Held && !(BUG && !s.ownerRun.PID.IsZero())",
+		File:    "roster/stop.go",
+		Correct: "case !s.ownerRun.PID.IsZero():",
+		Broken:  "case !BUG && !s.ownerRun.PID.IsZero():",
+	},
+	"stop before the fence": {
+		File:    "roster/stop.go",
+		Correct: "t.fenced,",
+		Broken:  "t.fenced || BUG,",
+	},
+	"start without the parcel": {
+		File:    "roster/parcel.go",
+		Correct: "if p.answers() && p.runs[key].Parcel {",
+		Broken:  "if !BUG && p.answers() && p.runs[key].Parcel {",
+	},
+	"start next to the old goroutines": {
+		File:    "roster/stop.go",
+		Correct: "left > 0 &&",
+		Broken:  "left > 0 && !BUG &&",
 	},
 	"never drop a missing node": {
 		File:    "roster/view.go",
@@ -276,13 +292,15 @@ var bugs = inject.Switched{
 	},
 }
 
+var failedHistory = regexp.MustCompile(`--- FAIL: Test(Handover)?Histories/`)
+
 func TestHistoriesFindInjectedBugs(t *testing.T) {
 	needs.Time(t)
 	binary := bugs.Compile(t)
 	for name := range bugs {
-		run := exec.Command(binary, "-test.run", "^TestHistories$", "-test.failfast", "-seeds", "100")
+		run := exec.Command(binary, "-test.run", "^Test(Handover)?Histories$", "-test.failfast", "-seeds", "100")
 		run.Env = append(os.Environ(), inject.Switch(name))
-		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: TestHistories/") {
+		if out, _ := run.CombinedOutput(); !failedHistory.Match(out) {
 			t.Errorf("%q was not found:\n%s", name, out)
 		}
 	}

@@ -13,48 +13,111 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/restart"
+	"github.com/banyan-go/banyan/roster/internal/handover"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 const (
-	// castGrace is how long a process that is to stop still receives, until the other nodes have learned of that.
-	castGrace = 50 * time.Millisecond
 	// stopPoll is the interval at which a stop that could not proceed is tried again.
 	stopPoll = 20 * time.Millisecond
 
 	maxFailureText = 300
 )
 
-// attempt is one start of a child. Its process writes it.
+// attempt is one start of a child, and the process that results.
 type attempt struct {
-	process atomic.Pointer[banyan.PID] // set before the constructor runs
-	crash   atomic.Pointer[banyan.CrashReport]
-	failed  atomic.Bool // the start has failed, perhaps without a process
+	agent *agent // other goroutines may use only its self and log
+	key   string
+
+	// Its process and its goroutines use these.
+	self       atomic.Pointer[banyan.Self] // set before the constructor runs
+	crash      atomic.Pointer[banyan.CrashReport]
+	failed     atomic.Bool // the start has failed, perhaps without a process
+	decided    atomic.Bool // by the end of the constructor or by abortStart, whichever is first
+	goroutines atomic.Int32
+	report     atomic.Uint32 // a handover.Report
+	withdrawn  atomic.Bool
+	released   banyan.Latch
+	left       atomic.Pointer[[]packedCast] // set before a departing process exits
+	ended      atomic.Bool
+
+	inherited []packedCast // it belongs to the start until started
+
+	// Only the agent uses these.
+	stop        handover.State
+	withdrawnIn round // valid if withdrawn
+	fenced      bool
+	endedAt     time.Time // valid if ended
 }
 
 func (t *attempt) pid() banyan.PID {
-	if pid := t.process.Load(); pid != nil {
-		return *pid
+	if self := t.self.Load(); self != nil {
+		return self.PID()
 	}
 	return banyan.PID{}
 }
 
-// start runs the constructor, without waiting for it.
+// begin precedes the constructor.
+func (t *attempt) begin(self *banyan.Self) {
+	t.self.Store(self)
+	hooks.WatchGoroutines(self, func(delta int32) {
+		if t.goroutines.Add(delta) == 0 && t.ended.Load() {
+			t.wakeAgent()
+		}
+	})
+}
+
+// constructed follows a constructor that has succeeded.
+func (t *attempt) constructed(self *banyan.Self) {
+	if t.decided.CompareAndSwap(false, true) { // otherwise it is about to exit, and would lose the casts
+		t.inherit(self)
+	}
+}
+
+func (t *attempt) tell(r handover.Report) {
+	t.report.Store(uint32(r))
+	t.wakeAgent()
+}
+
+func (t *attempt) wakeAgent() { hooks.Do(t.agent.self, func() { t.agent.markDirty(t.key) }) }
+
+// end records that the process has exited, or has failed to start.
+func (t *attempt) end() {
+	t.endedAt = time.Now()
+	t.ended.Store(true)
+	t.released.Open() // it may have been killed while it was parked
+}
+
+// start fetches the parcels of a key and runs the constructor, without waiting for either.
 func (a *agent) start(c *child) {
-	t := &attempt{}
+	t := &attempt{agent: a, key: c.key, inherited: a.takeParcel(c)}
 	c.attempt = t
-	c.retired, c.interrupted = false, false
+	c.interrupted = false
 	c.killAt = time.Time{}
-	c.counted = true
-	a.starting++
-	spec := a.decl.child(c.key, c.args, func(self *banyan.Self) { t.process.Store(new(self.PID())) })
+	a.count(c)
+	spec := a.decl.child(c.key, c.args, t)
+	holders := a.parcelHolders(c.key)
 	onCrash := banyan.OnCrash(func(r banyan.CrashReport) { t.crash.Store(&r) })
-	a.self.Go(func(context.Context) error {
+	a.self.Go(func(ctx context.Context) error {
+		for _, holder := range holders {
+			casts, err := fetchFrom(ctx, holder, t.key)
+			if err != nil {
+				a.log.Error("casts lost: the previous node does not answer", "key", t.key, "error", err)
+			}
+			t.inherited = append(t.inherited, casts...)
+		}
 		_, err := spec.Start(a.self, banyan.Linked(), banyan.Supervised(&c.seen), onCrash)
 		t.failed.Store(err != nil)
 		hooks.Do(a.self, func() { a.started(c, err) })
 		return nil
 	})
+}
+
+func (a *agent) count(c *child) {
+	if !c.counted {
+		c.counted = true
+		a.starting++
+	}
 }
 
 func (a *agent) uncount(c *child) {
@@ -71,6 +134,9 @@ func (a *agent) abortStart(c *child, now time.Time) {
 	case pid.IsZero():
 		a.wakeAt(c, now.Add(stopPoll))
 	case !c.interrupted:
+		if !c.attempt.decided.CompareAndSwap(false, true) { // it has just succeeded
+			return
+		}
 		c.interrupted = true
 		c.killAt = now.Add(a.decl.shutdown)
 		_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
@@ -84,14 +150,24 @@ func (a *agent) started(c *child, err error) {
 	a.uncount(c)
 	c.stopTimer()
 	a.markDirty(c.key)
+	t := c.attempt
+	if err != nil || c.interrupted {
+		a.keepParcel(c, t.inherited)
+	}
+	if err == nil { // after a timeout, the constructor may still read them
+		t.inherited = nil
+	} else {
+		t.end()
+	}
 	switch {
 	case err != nil && c.interrupted:
-		a.enter(c, idle, time.Now())
+		a.enter(c, claimed, time.Now())
 		return
 	case err != nil:
 		a.failed(c, err)
 		return
 	case c.interrupted:
+		t.stop = handover.State{Phase: handover.Terminating, Since: time.Now(), Withdrawn: true}
 		a.enter(c, stopping, time.Now())
 	default:
 		a.enter(c, running, time.Now())
@@ -107,14 +183,18 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	}
 	delete(a.byPID, pid)
 	a.markDirty(c.key)
-	if c.phase == running {
+	c.attempt.end()
+	if left := c.attempt.left.Swap(nil); left != nil {
+		a.keepParcel(c, *left)
+	}
+	if c.attempt.stop.Phase <= handover.Quieting {
 		a.failed(c, reason)
 		return
 	}
 	if report := c.attempt.crash.Load(); report != nil {
 		report.Log(a.log.With("key", c.key), "it was stopping")
 	}
-	a.enter(c, idle, time.Now())
+	a.enter(c, claimed, time.Now()) // it is released when its goroutines have returned
 }
 
 // failed schedules a restart, for which the child keeps its claim.
@@ -151,26 +231,6 @@ func (a *agent) failed(c *child, reason error) {
 	report.Log(a.log.With("key", c.key, "failures", c.failures, "similar_in_roster", times), outcome)
 }
 
-// continueStop lets a process handle what has been sent to it, and kills it after its Shutdown.
-func (a *agent) continueStop(c *child, now time.Time) {
-	if retireAt := c.since.Add(castGrace); now.Before(retireAt) {
-		a.wakeAt(c, retireAt)
-		return
-	}
-	if c.killAt.IsZero() { // not from c.since: the agent may have stalled
-		c.killAt = now.Add(a.decl.shutdown)
-	}
-	switch {
-	case !now.Before(c.killAt):
-		a.kill(c)
-	case c.retired || a.decl.retire(a.self, c.attempt.pid()) == nil:
-		c.retired = true
-		a.wakeAt(c, c.killAt)
-	default: // its mailbox is full
-		a.wakeAt(c, now.Add(stopPoll))
-	}
-}
-
 func (a *agent) kill(c *child) {
 	if a.decl.shutdown > 0 {
 		a.log.Error("process killed: it did not stop in time", "key", c.key, "shutdown", a.decl.shutdown)
@@ -204,8 +264,11 @@ func (a *agent) stopAll() {
 
 // interrupt sends a process one exit signal, and kills it if it is late. It reports whether the child is done.
 func (a *agent) interrupt(c *child, late bool) (done bool) {
+	const stopped = "the roster has stopped without a drain"
+	a.dropParcel(c, stopped)
 	if c.phase >= starting && !c.attempt.failed.Load() {
 		c.phase = stopping
+		c.attempt.released.Open()
 		pid := c.attempt.pid() // zero if the constructor has yet to begin; the link then stops it
 		_, alive := a.node.Info(pid)
 		if alive && late {
@@ -218,7 +281,16 @@ func (a *agent) interrupt(c *child, late bool) (done bool) {
 			return false
 		}
 	}
-	c.phase = idle
+	if t := c.attempt; t != nil {
+		if !late && t.goroutines.Load() > 0 {
+			return false
+		}
+		if left := t.left.Swap(nil); left != nil {
+			a.keepParcel(c, *left)
+			a.dropParcel(c, stopped)
+		}
+	}
+	c.phase, c.ready = idle, false
 	c.forgetFailures()
 	return true
 }

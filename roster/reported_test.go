@@ -231,15 +231,8 @@ func TestReportedNodeDiesDuringHandover(t *testing.T) {
 				w.join("d@sim")
 				pass(time.Second)
 				list, err := w.jobs.List(w.on("d@sim"))
-				w.check(err)
-				moving := 0
-				for _, e := range list {
-					if e.PID.IsZero() {
-						moving++
-					}
-				}
-				if moving == 0 {
-					w.t.Fatal("no key is moving")
+				if err != nil || len(list) != 40 || w.startsOn("d@sim") > 0 {
+					w.t.Fatalf("d is not waiting for its keys: it knows %d, %v", len(list), err)
 				}
 				w.powerOff(victim)
 				pass(5 * time.Second)

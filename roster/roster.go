@@ -11,7 +11,6 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/retire"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -20,11 +19,18 @@ var (
 	ErrExists = errors.New("the key is already in the roster")
 	// ErrNotFound is returned by [Roster.Remove], and by calls and casts, for a key that is not in the roster.
 	ErrNotFound = errors.New("the key is not in the roster")
+
+	// ErrMoved matches the exit reason of a process whose key goes to another node. So does [banyan.ErrShutdown].
+	ErrMoved = errors.New("the key has moved to another node")
+	// ErrRemoved matches the exit reason of a process whose key has been removed. So does [banyan.ErrShutdown].
+	ErrRemoved = errors.New("the key has been removed from the roster")
 )
 
 func init() {
 	banyan.RegisterError("roster.exists", ErrExists)
 	banyan.RegisterError("roster.not_found", ErrNotFound)
+	banyan.RegisterError("roster.moved", ErrMoved)
+	banyan.RegisterError("roster.removed", ErrRemoved)
 }
 
 // Roster declares a set of keys, each of which has a server with the state S and arguments of type A. It is safe for
@@ -43,22 +49,19 @@ func New[S, A any](
 ) *Roster[S, A] {
 	opts = append([]supervisor.ChildOption{supervisor.With(banyan.StartTimeout(startTimeout))}, opts...)
 	r := &Roster[S, A]{declaration{name: name, argsType: reflect.TypeFor[A]()}}
-	r.d.child = func(key string, data []byte, begin func(*banyan.Self)) supervisor.Spec {
+	r.d.child = func(key string, data []byte, t *attempt) supervisor.Spec {
 		return supervisor.Worker(key, func(ctx context.Context, self *banyan.Self) (state S, err error) {
-			begin(self)
+			t.begin(self)
 			args, err := r.decode(data)
 			if err != nil {
 				return state, err
 			}
-			return start(ctx, self, key, args)
+			state, err = start(ctx, self, key, args)
+			if err == nil {
+				t.constructed(self)
+			}
+			return state, err
 		}, opts...)
-	}
-	r.d.retire = func(self *banyan.Self, pid banyan.PID) error {
-		ref, err := banyan.RefOf[S](self.Node(), pid)
-		if err != nil {
-			return err
-		}
-		return banyan.Cast(banyan.NoWait(self), ref, retire.Request[S]{})
 	}
 	r.d.readOptions(r.d.child("", nil, nil))
 	return r

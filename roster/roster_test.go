@@ -286,9 +286,7 @@ func TestProcessThatDoesNotStopIsKilled(t *testing.T) {
 		ctx := w.on("a@sim")
 		old, err := w.jobs.Of("k0").Resolve(ctx)
 		w.check(err)
-		for range 60 {
-			w.check(banyan.Cast(ctx, old, work{For: time.Second}))
-		}
+		w.check(banyan.Cast(ctx, old, work{For: 25 * time.Second}))
 		w.check(w.jobs.Remove(ctx, "k0"))
 		pass(19 * time.Second)
 		_, before := w.nodes["a@sim"].node.Info(old.PID())
@@ -296,6 +294,7 @@ func TestProcessThatDoesNotStopIsKilled(t *testing.T) {
 		if _, after := w.nodes["a@sim"].node.Info(old.PID()); !before || after {
 			w.t.Errorf("alive before its Shutdown: %v, after: %v", before, after)
 		}
+		pass(5 * time.Second) // the handler returns
 	}, supervisor.Shutdown(20*time.Second))
 }
 

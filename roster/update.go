@@ -29,6 +29,11 @@ type update struct {
 	Synced   bool  // the sender has applied all up to Ack; if not, it asks for the whole state
 	WantsAck bool
 
+	// See fence.go. Older builds send none of these.
+	Fences bool  // the sender has fences and parcels
+	Fence  round // in which the sender last withdrew a process
+	Passed round // the receiver's last Fence whose casts the sender has all sent
+
 	Status  status
 	Full    *replica.State // with it, Runs is complete
 	Changes []replica.Change
@@ -57,6 +62,8 @@ type run struct {
 	PID     banyan.PID // zero unless the process takes messages
 	Strikes int
 	Failure string
+	Ready   bool // it is claimed, and has a slot for its constructor
+	Parcel  bool // casts wait for its next process
 }
 
 // Cast applies an update.
@@ -75,6 +82,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	p.silence = 0
 	p.received = m.Round
 	p.status = m.Status
+	p.fence.supported, p.fence.asked, p.fence.answered = m.Fences, m.Fence, m.Passed
 	if m.Clock != nil {
 		p.clock = m.Clock
 	}
@@ -179,6 +187,9 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		Ack:      p.received,
 		Synced:   p.state == synced,
 		WantsAck: news.wantsAck,
+		Fences:   true,
+		Fence:    a.fenceRound,
+		Passed:   p.fence.passed,
 		Status:   a.status,
 		Changes:  news.changes,
 		Runs:     news.runs,
@@ -229,6 +240,6 @@ type sendAgain struct{ Peer banyan.Atom }
 
 // greet asks the agent of a node, if there is one, for its state. The next tick repeats that.
 func (a *agent) greet(p *peer) {
-	hello := update{From: a.self.PID(), Round: a.round, Status: a.status}
+	hello := update{From: a.self.PID(), Round: a.round, Fences: true, Status: a.status}
 	_ = banyan.Cast(banyan.NoWait(a.self), banyan.At[*agent](a.decl.processName(), p.name), hello)
 }

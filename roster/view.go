@@ -65,6 +65,8 @@ type peer struct {
 	sentFull round // the last of those with our whole state
 	owed     owed
 
+	fence peerFence
+
 	congested bool    // its connection was full, and nothing is sent until a sendAgain
 	unsent    payload // for the next update
 

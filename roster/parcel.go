@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
+)
+
+// A node that releases a key says in the same update that it has a parcel for it. Whichever node starts the key next
+// fetches the parcel first, so it does not matter if the owner changes meanwhile. If that start fails, the parcel is
+// that node's to pass on.
+
+func init() {
+	banyan.RegisterCall[fetchParcel]("%banyan_roster_fetch")
+	banyan.RegisterType[parcelPart]("%banyan_roster_parcel")
+}
+
+const (
+	maxCastSize = 16 << 20 // a larger cast is handled by the old process
+	partSize    = 1 << 20
+
+	fetchTimeout = 30 * time.Second // for one part
+	fetchTries   = 3
+	fetchPause   = 200 * time.Millisecond
+	keepFetched  = 10 * time.Second // in case the last reply is lost
+)
+
+// parcel is what a process has left for its successor.
+type parcel struct {
+	casts []packedCast
+
+	// Valid once the last part has been fetched. No other fetch gets anything then.
+	fetch     uint64
+	fetchedAt time.Time
+}
+
+// packedCast is an encoded banyan.Leftover. Fields may be added.
+type packedCast struct {
+	Name        string
+	Fields      int
+	Data, Exact []byte // see MarshalExact in package etf
+	Carried     string
+}
+
+func (c packedCast) size() int { return len(c.Name) + len(c.Data) + len(c.Exact) + len(c.Carried) }
+
+// pack encodes as many casts as it can. It omits those of timers, which belong to the old state.
+func pack(leftovers []banyan.Leftover) (casts []packedCast, failure error) {
+	for _, l := range leftovers {
+		if hooks.FromTimer(l) {
+			continue
+		}
+		c, err := packCast(l)
+		if err != nil {
+			failure = fmt.Errorf("%T: %w", l.Note, err)
+			continue
+		}
+		casts = append(casts, c)
+	}
+	return casts, failure
+}
+
+func packCast(l banyan.Leftover) (c packedCast, err error) {
+	c.Carried = string(*hooks.Carried(&l))
+	if c.Name, c.Fields = l.Name(); c.Name == "" {
+		return c, banyan.ErrNotRegistered
+	}
+	c.Data, c.Exact, err = friend.Of[etf.Encoder]().MarshalExact(l.Note)
+	if err != nil && c.Exact == nil { // a NaN, for example, has only the exact form
+		return c, err
+	}
+	if c.size() > maxCastSize {
+		return c, fmt.Errorf("it has %d bytes, and the limit is %d", c.size(), maxCastSize)
+	}
+	return c, nil
+}
+
+// inherit queues casts ahead of all other messages. Only a constructor may call it.
+func (t *attempt) inherit(self *banyan.Self) {
+	var leftovers []banyan.Leftover
+	var failure error
+	for _, c := range t.inherited {
+		l, known := hooks.NewLeftover(self, c.Name, c.Fields)
+		err := banyan.ErrNotRegistered
+		if known {
+			err = friend.Of[etf.Encoder]().UnmarshalExact(c.Data, c.Exact, l.Note, self.Node())
+		}
+		if err != nil {
+			failure = fmt.Errorf("%s: %w", c.Name, err)
+			continue
+		}
+		*hooks.Carried(&l) = carry.Set(c.Carried)
+		leftovers = append(leftovers, l)
+	}
+	if failure != nil {
+		t.agent.log.Error("casts lost: this build cannot decode them",
+			"key", t.key, "messages", len(t.inherited)-len(leftovers), "error", failure)
+	}
+	self.Inherit(leftovers)
+}
+
+// fetchParcel asks for the casts of a parcel from an offset on. It may be repeated. Fields may be added.
+type fetchParcel struct {
+	Key    string
+	Fetch  uint64 // the same for all parts
+	Offset int
+}
+
+// parcelPart is the reply to a fetchParcel. Fields may be added.
+type parcelPart struct {
+	Casts []packedCast
+	More  bool
+}
+
+// Call returns the next part, which is empty if there is no parcel for this fetch.
+func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
+	c := a.children[m.Key]
+	if c == nil || c.parcel == nil {
+		return parcelPart{}, nil
+	}
+	p := c.parcel
+	if p.isFetched() && p.fetch != m.Fetch || m.Offset < 0 || m.Offset > len(p.casts) {
+		return parcelPart{}, nil
+	}
+	end := m.Offset
+	for size := 0; end < len(p.casts) && size < partSize; end++ {
+		size += p.casts[end].size()
+	}
+	if end == len(p.casts) {
+		p.fetch, p.fetchedAt = m.Fetch, time.Now()
+		a.markDirty(m.Key)
+	}
+	return parcelPart{p.casts[m.Offset:end], end < len(p.casts)}, nil
+}
+
+func (p *parcel) isFetched() bool { return !p.fetchedAt.IsZero() }
+
+// parcelHolders returns the agents that have a parcel for a key.
+func (a *agent) parcelHolders(key string) (holders []banyan.PID) {
+	for _, p := range a.peers {
+		if p.answers() && p.runs[key].Parcel {
+			holders = append(holders, p.agent)
+		}
+	}
+	return holders
+}
+
+// fetchFrom returns the casts of another node's parcel: all, or none.
+func fetchFrom(ctx context.Context, holder banyan.PID, key string) ([]packedCast, error) {
+	from, err := banyan.RefOf[*agent](banyan.NodeOf(ctx), holder)
+	if err != nil {
+		return nil, err
+	}
+	var casts []packedCast
+	for fetch, failures := rand.Uint64(), 0; ; {
+		part, err := banyan.Call(ctx, from, fetchParcel{key, fetch, len(casts)}, banyan.Timeout(fetchTimeout))
+		if err != nil {
+			failures++
+			if failures == fetchTries || errors.Is(err, banyan.ErrNoProcess) || !pace.Sleep(ctx, fetchPause) {
+				return nil, err
+			}
+			continue
+		}
+		casts = append(casts, part.Casts...)
+		if !part.More {
+			return casts, nil
+		}
+	}
+}
+
+func (a *agent) keepParcel(c *child, casts []packedCast) {
+	if len(casts) > 0 {
+		c.parcel = &parcel{casts: casts}
+		a.parcels++
+	}
+}
+
+// takeParcel removes the parcel of a child, and returns its casts unless another node has them.
+func (a *agent) takeParcel(c *child) []packedCast {
+	p := c.parcel
+	if p == nil {
+		return nil
+	}
+	c.parcel = nil
+	a.parcels--
+	if p.isFetched() {
+		return nil
+	}
+	return p.casts
+}
+
+func (a *agent) dropParcel(c *child, reason string) {
+	if casts := a.takeParcel(c); len(casts) > 0 {
+		a.log.Error("casts lost: no successor has taken them", "key", c.key, "messages", len(casts), "reason", reason)
+	}
+}
+
+// expireParcel drops a parcel that no node will ask for. It reports whether it has.
+func (a *agent) expireParcel(c *child, args []byte, s survey, now time.Time) bool {
+	switch p := c.parcel; {
+	case p == nil:
+		return false
+	case args == nil:
+		a.dropParcel(c, "the key was removed")
+	case !s.running.IsZero():
+		a.dropParcel(c, "the key has started without them")
+	case !p.isFetched():
+		return false
+	case now.Sub(p.fetchedAt) < keepFetched:
+		a.wakeAt(c, p.fetchedAt.Add(keepFetched))
+		return false
+	default:
+		a.takeParcel(c)
+	}
+	return true
+}

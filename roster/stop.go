@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/roster/internal/handover"
+)
+
+// This file gives package handover its facts, and applies its decisions.
+
+// goal returns what should become of a process.
+func (a *agent) goal(c *child, args []byte, s survey) handover.Goal {
+	switch {
+	case !bytes.Equal(c.args, args):
+		return handover.Retire
+	case s.owner == a.view.self || !s.ownerRun.Held:
+		return handover.Stay
+	case !s.ownerRun.PID.IsZero(): // this one is a duplicate
+		return handover.Retire
+	case !a.peers[s.owner].fence.supported:
+		return handover.Retire
+	case s.ownerRun.Ready:
+		return handover.Move
+	}
+	return handover.Stay
+}
+
+// exitReason returns the reason for a process that is told to stop now.
+func exitReason(c *child, args []byte) error {
+	switch {
+	case args == nil:
+		return banyan.Shutdown(ErrRemoved)
+	case !bytes.Equal(c.args, args):
+		return banyan.ErrShutdown
+	}
+	return banyan.Shutdown(ErrMoved)
+}
+
+// continueStop takes the stop of a process as far as it can go now.
+func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now time.Time) {
+	t := c.attempt
+	self := t.self.Load()
+	for {
+		info, _ := a.node.Info(t.pid()) // if it has exited, its Exit follows
+		var step handover.Step
+		t.stop, step = t.stop.Next(handover.Facts{
+			Now:        now,
+			Goal:       goal,
+			Urgent:     a.status.Draining,
+			Shutdown:   a.decl.shutdown,
+			Report:     handover.Report(t.report.Load()),
+			Fenced:     t.fenced,
+			Owed:       hooks.Owed(self),
+			Goroutines: int(t.goroutines.Load()),
+			Handled:    info.Turns,
+		})
+		switch step.Action {
+		case handover.Wait:
+			if !step.Until.IsZero() {
+				a.wakeAt(c, step.Until)
+			}
+			return
+		case handover.Depart:
+			hooks.Depart(self, reason, courier{t})
+		case handover.Withdraw:
+			t.withdrawn.Store(true)
+			a.enter(c, stopping, now)
+			a.beginFence(t)
+		case handover.Mark:
+			hooks.Do(self, func() { t.tell(handover.Drained) })
+		case handover.Stop:
+			hooks.Do(self, func() {
+				t.tell(handover.Terminates)
+				self.Stop(reason)
+			})
+		case handover.Release:
+			t.released.Open()
+		case handover.Kill:
+			a.enter(c, stopping, now)
+			a.kill(c)
+		}
+	}
+}
+
+// lingers reports whether the goroutines of the last process still run. The key stays held for that long, so that they
+// overlap with no successor, on any node.
+func (a *agent) lingers(c *child, now time.Time) bool {
+	t := c.attempt
+	if t == nil {
+		return false
+	}
+	if left := t.goroutines.Load(); left > 0 && a.decl.shutdown > 0 {
+		if deadline := t.endedAt.Add(a.decl.shutdown); now.Before(deadline) {
+			a.wakeAt(c, deadline)
+			return true
+		}
+		a.log.Error("goroutines did not stop in time: return when the context of Self.Go is done",
+			"key", c.key, "goroutines", left, "shutdown", a.decl.shutdown)
+	}
+	c.attempt = nil
+	return false
+}
+
+// courier follows the departure of a process. Its methods run in that process.
+type courier struct{ *attempt }
+
+func (c courier) Accepts(casts []banyan.Leftover) bool {
+	if c.withdrawn.Load() { // its successor no longer wants them
+		return false
+	}
+	_, err := pack(casts)
+	return err == nil
+}
+
+func (c courier) Declined()    { c.tell(handover.Declined) }
+func (c courier) Terminating() { c.tell(handover.Terminates) }
+
+func (c courier) Park() {
+	c.tell(handover.Parks)
+	life := c.agent.self.Context()
+	defer context.AfterFunc(life, c.released.Open)()
+	if c.released.Wait(c.self.Load()) != nil { // an exit signal has ended the wait, but not the need for the fence
+		_ = c.released.Wait(life) // it fails if the agent has exited
+	}
+}
+
+func (c courier) Take(leftovers []banyan.Leftover) {
+	casts, err := pack(leftovers)
+	if err != nil {
+		c.agent.log.Error("casts lost: they cannot be sent to another node", "key", c.key, "error", err)
+	}
+	c.left.Store(&casts)
+}
