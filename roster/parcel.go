@@ -72,7 +72,8 @@ func pack(leftovers []banyan.Leftover) (casts []packedCast, failure error) {
 
 func packCast(l banyan.Leftover) (c packedCast, err error) {
 	c.Carried = string(*hooks.Carried(&l))
-	if c.Name, c.Fields = l.Name(); c.Name == "" {
+	c.Name, c.Fields = l.Name()
+	if c.Name == "" {
 		return c, banyan.ErrNotRegistered
 	}
 	c.Data, c.Exact, err = friend.Of[etf.Encoder]().MarshalExact(l.Note)

@@ -57,7 +57,7 @@ var rooms = []room{
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"db/internal/proof/planted", []string{"internal/test"}, "it has the bugs that tests inject into the database"},
 	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure", "internal/retire"}, middle},
-	{"roster", []string{"", "cluster", "supervisor", "etf", "internal/codec"}, "it is part of the first layer, and needs no database"},
+	{"roster", []string{"", "cluster", "supervisor", "etf", "internal/codec", "internal/pace"}, "it is part of the first layer, and needs no database"},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace", "internal/pressure", leaves}, middle},
 	{"workflow", []string{"", "place", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
