@@ -57,6 +57,9 @@ type child struct {
 	killAt      time.Time // valid if its start was interrupted
 	parcel      *parcel   // nil unless casts wait for the next process
 
+	// Valid from starting to stopping: the key has been removed or changed since the start, and it was stopped at once.
+	superseded, abandoned bool
+
 	failures  int // in a row
 	failure   string
 	delay     time.Duration // of the last restart
@@ -166,6 +169,11 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 	outdated := !bytes.Equal(c.args, args)
 	mine := s.owner == a.view.self
 	unwanted := outdated || !mine && s.ownerRun.Held
+	c.superseded = c.superseded || outdated
+	if c.abandoned && c.phase >= starting {
+		a.stopAtOnce(c, now)
+		return false
+	}
 	switch c.phase {
 	case idle:
 		if outdated || c.failures > 0 && now.Sub(c.since) >= pardonAfter {
@@ -188,6 +196,11 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 	case claimed:
 		if a.lingers(c, now) {
 			return false
+		}
+		if c.abandoned { // its claim is void
+			c.abandoned = false
+			a.enter(c, idle, now)
+			return true
 		}
 		ownerTakesIt := s.owner != "" && (a.settled || s.ownerRun.Held || !c.granted) // in a minority it could not
 		if outdated || !mine && ownerTakesIt {
@@ -265,6 +278,7 @@ func (a *agent) startWhenDue(c *child, heldElsewhere bool, now time.Time) {
 		}
 	case !heldElsewhere:
 		c.granted = true
+		c.superseded, c.abandoned = false, false
 		a.enter(c, starting, now)
 		a.start(c)
 		a.wakeAt(c, now.Add(slowStart))

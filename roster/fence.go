@@ -60,7 +60,7 @@ func (a *agent) completeFences() {
 	}
 	for _, p := range a.peers {
 		if p.answers() {
-			a.probe(p)
+			a.probeFence(p)
 			cleared = min(cleared, p.fence.cleared)
 		}
 	}
@@ -73,7 +73,7 @@ func (a *agent) completeFences() {
 	}
 }
 
-func (a *agent) probe(p *peer) {
+func (a *agent) probeFence(p *peer) {
 	f := &p.fence
 	if !f.supported { // its ack says at least that it no longer hands out the PID
 		f.answered = min(p.acked, a.fenceRound)

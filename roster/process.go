@@ -44,6 +44,7 @@ type attempt struct {
 	inherited []packedCast // it belongs to the start until started
 
 	// Only the agent uses these.
+	aborted     bool // abortStart has come first, so the process inherits nothing
 	stop        handover.State
 	withdrawnIn round // valid if withdrawn
 	fenced      bool
@@ -134,7 +135,8 @@ func (a *agent) abortStart(c *child, now time.Time) {
 	case pid.IsZero():
 		a.wakeAt(c, now.Add(stopPoll))
 	case !c.interrupted:
-		if !c.attempt.decided.CompareAndSwap(false, true) { // it has just succeeded
+		c.attempt.aborted = c.attempt.decided.CompareAndSwap(false, true)
+		if !c.attempt.aborted && !c.abandoned { // it has just succeeded, and gets a handover
 			return
 		}
 		c.interrupted = true
@@ -151,7 +153,7 @@ func (a *agent) started(c *child, err error) {
 	c.stopTimer()
 	a.markDirty(c.key)
 	t := c.attempt
-	if err != nil || c.interrupted {
+	if err != nil || t.aborted {
 		a.keepParcel(c, t.inherited)
 	}
 	if err == nil { // after a timeout, the constructor may still read them
@@ -187,7 +189,7 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	if left := c.attempt.left.Swap(nil); left != nil {
 		a.keepParcel(c, *left)
 	}
-	if c.attempt.stop.Phase <= handover.Quieting {
+	if c.attempt.stop.Phase <= handover.Quieting && !c.abandoned {
 		a.failed(c, reason)
 		return
 	}

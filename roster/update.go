@@ -29,6 +29,9 @@ type update struct {
 	Synced   bool  // the sender has applied all up to Ack; if not, it asks for the whole state
 	WantsAck bool
 
+	Ousted  banyan.PID // the receiver's agent, if the sender has taken over its keys
+	Compact bool       // the sender understands a replica.State from Compact
+
 	// See fence.go. Older builds send none of these.
 	Fences bool  // the sender has fences and parcels
 	Fence  round // in which the sender last withdrew a process
@@ -44,7 +47,8 @@ type update struct {
 // status is what an agent says about itself.
 type status struct {
 	Joined   bool // its view has been settled once
-	Draining bool
+	Draining bool // it takes no keys: its node drains, or it gives way
+	CutOff   bool // it is outvoted, and does not vote for a takeover
 	Stopping bool // it only waits for its processes to exit, and acknowledges nothing
 	Weight   float64
 	Sees     []banyan.Atom // its present peers
@@ -53,7 +57,7 @@ type status struct {
 
 func (s status) equal(o status) bool {
 	return s.Joined == o.Joined && s.Draining == o.Draining && s.Stopping == o.Stopping && s.Weight == o.Weight &&
-		s.Missing == o.Missing && slices.Equal(s.Sees, o.Sees)
+		s.CutOff == o.CutOff && s.Missing == o.Missing && slices.Equal(s.Sees, o.Sees)
 }
 
 // run is what an agent says about one key on its node. The zero value withdraws it.
@@ -68,6 +72,9 @@ type run struct {
 
 // Cast applies an update.
 func (m update) Cast(a *agent, _ *banyan.Self) error {
+	if m.Ousted == a.self.PID() {
+		a.giveWay("other nodes have taken them over", time.Now())
+	}
 	p := a.sessionWith(m.From)
 	if p == nil {
 		return nil
@@ -81,7 +88,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	p.silence = 0
 	p.received = m.Round
-	p.status = m.Status
+	p.status, p.compact = m.Status, m.Compact
 	p.fence.supported, p.fence.asked, p.fence.answered = m.Fences, m.Fence, m.Passed
 	if m.Clock != nil {
 		p.clock = m.Clock
@@ -91,6 +98,9 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	if m.Synced {
 		p.acked = m.Ack
+		if p.sentFull > 0 && m.Ack >= p.sentFull { // it has read an update of this session
+			delete(a.ousted, p.name)
+		}
 		return nil
 	}
 	p.acked = 0
@@ -187,6 +197,8 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		Ack:      p.received,
 		Synced:   p.state == synced,
 		WantsAck: news.wantsAck,
+		Ousted:   a.ousted[p.name],
+		Compact:  true,
 		Fences:   true,
 		Fence:    a.fenceRound,
 		Passed:   p.fence.passed,
@@ -196,6 +208,9 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 	}
 	if p.owed == owedFull {
 		m.Full = new(a.keys.State())
+		if p.compact {
+			m.Full.Compact()
+		}
 		m.Changes = nil
 		m.Runs = a.allRuns()
 		m.WantsAck = true
@@ -240,6 +255,6 @@ type sendAgain struct{ Peer banyan.Atom }
 
 // greet asks the agent of a node, if there is one, for its state. The next tick repeats that.
 func (a *agent) greet(p *peer) {
-	hello := update{From: a.self.PID(), Round: a.round, Fences: true, Status: a.status}
+	hello := update{From: a.self.PID(), Round: a.round, Ousted: a.ousted[p.name], Compact: true, Fences: true, Status: a.status}
 	_ = banyan.Cast(banyan.NoWait(a.self), banyan.At[*agent](a.decl.processName(), p.name), hello)
 }
