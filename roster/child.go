@@ -57,7 +57,7 @@ type child struct {
 	killAt      time.Time // valid if its start was interrupted
 	parcel      *parcel   // nil unless casts wait for the next process
 
-	// Valid from starting to stopping: the key has been removed or changed since the start, and it was stopped at once.
+	// Valid with attempt: the key has been removed or changed since the start, and it was stopped at once.
 	superseded, abandoned bool
 
 	failures  int // in a row

@@ -38,9 +38,10 @@ type ledger struct {
 type stream struct{ Sender, Key string }
 
 type account struct {
-	l     *ledger
-	key   string
-	polls []banyan.Later[bool]
+	l       *ledger
+	key     string
+	polls   []banyan.Later[bool]
+	cleanup time.Duration // how long Terminate takes
 }
 
 func withLedger(t *testing.T, seed uint64, latency time.Duration, f func(l *ledger), opts ...supervisor.ChildOption) {
@@ -70,6 +71,7 @@ func (l *ledger) newAccount(_ context.Context, self *banyan.Self, key string, _ 
 }
 
 func (a *account) Terminate(_ *banyan.Self, reason error) {
+	pass(a.cleanup)
 	a.l.count(a.key, -1)
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
@@ -397,6 +399,34 @@ func TestOldProcessHandlesCastsThatCannotMove(t *testing.T) {
 		l.join("b@sim")
 		pass(time.Minute)
 		l.expectReasons(roster.ErrMoved)
+	})
+}
+
+func TestCastsDuringTerminateMoveOrAreRefused(t *testing.T) {
+	withLedger(t, 1, 2*time.Millisecond, func(l *ledger) {
+		l.begin = func(a *account, _ *banyan.Self) error {
+			a.cleanup = 2 * time.Second
+			return nil
+		}
+		keys := l.open(6, "a@sim")
+		l.join("b@sim")
+		pass(time.Second)
+		ctx := l.on("a@sim")
+		var senders sync.WaitGroup
+		for _, key := range keys {
+			l.cast(ctx, key, entry{})
+			senders.Go(func() {
+				err := banyan.Cast(ctx, l.accounts.Of(key), localEntry{entry{Sender: "local"}})
+				if err != nil {
+					expectIs(l.t, err, banyan.ErrNotRegistered)
+					return
+				}
+				l.mu.Lock()
+				defer l.mu.Unlock()
+				l.accepted[stream{"local", key}]++
+			})
+		}
+		senders.Wait()
 	})
 }
 
