@@ -266,7 +266,7 @@ func (l *ledger) traffic(node string, keys []string, seed uint64) (stop func()) 
 	for i, key := range keys {
 		r := rand.New(rand.NewPCG(seed, uint64(i)))
 		senders.Go(func() {
-			for !stopped.Load() {
+			for !stopped.Load() && !l.t.Failed() {
 				l.sendAny(banyan.Within(ctx, time.Minute), r, key, entry{Sender: node})
 				pass(time.Duration(r.IntN(400)) * time.Millisecond)
 			}

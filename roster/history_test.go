@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -334,15 +333,17 @@ var bugs = inject.Switched{
 	},
 }
 
-var failedHistory = regexp.MustCompile(`--- FAIL: Test(Handover)?Histories/`)
-
 func TestHistoriesFindInjectedBugs(t *testing.T) {
 	needs.Time(t)
 	binary := bugs.Compile(t)
-	for name := range bugs {
-		run := exec.Command(binary, "-test.run", "^Test(Handover)?Histories$", "-test.failfast", "-seeds", "100")
+	for name, bug := range bugs {
+		test := "TestHistories"
+		if bug.File == "roster/stop.go" || bug.File == "roster/parcel.go" {
+			test = "TestHandoverHistories"
+		}
+		run := exec.Command(binary, "-test.run", "^"+test+"$", "-test.failfast", "-seeds", "100")
 		run.Env = append(os.Environ(), inject.Switch(name))
-		if out, _ := run.CombinedOutput(); !failedHistory.Match(out) {
+		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+test+"/") {
 			t.Errorf("%q was not found:\n%s", name, out)
 		}
 	}
