@@ -72,12 +72,16 @@ func (a *agent) stopAtOnce(c *child, now time.Time) {
 	case idle:
 		return
 	case claimed:
-		a.enter(c, idle, now)
+		c.abandoned = c.attempt != nil // it stays held until its goroutines have returned
+		if !c.abandoned {
+			a.enter(c, idle, now)
+		}
 		return
 	case running:
 		a.enter(c, stopping, now)
 	}
 	c.abandoned = true
+	c.attempt.released.Open()
 	a.abortStart(c, now)
 	if now.Before(c.killAt) {
 		a.wakeAt(c, c.killAt)

@@ -291,13 +291,28 @@ func (h *history) expectConvergence() {
 var bugs = inject.Switched{
 	"start next to the old process": {
 		File:    "roster/child.go",
-		Correct: "if !s.heldElsewhere &&",
-		Broken:  "if (BUG || !s.heldElsewhere) &&",
+		Correct: "case !heldElsewhere:",
+		Broken:  "case BUG || !heldElsewhere:",
 	},
 	"keep a key that has moved": {
-		File:    "roster/child.go",
-		Correct: "outdated || !mine && s.ownerRun.Held",
-		Broken:  "outdated || !mine && s.ownerRun.Held && !BUG",
+		File:    "roster/stop.go",
+		Correct: "case s.ownerRun.Ready:",
+		Broken:  "case !BUG && s.ownerRun.Ready:",
+	},
+	"stop before the fence": {
+		File:    "roster/stop.go",
+		Correct: "t.fenced,",
+		Broken:  "t.fenced || BUG,",
+	},
+	"start without the parcel": {
+		File:    "roster/parcel.go",
+		Correct: "if p.answers() && p.runs[key].Parcel {",
+		Broken:  "if !BUG && p.answers() && p.runs[key].Parcel {",
+	},
+	"start next to the old goroutines": {
+		File:    "roster/stop.go",
+		Correct: "left > 0 &&",
+		Broken:  "left > 0 && !BUG &&",
 	},
 	"never drop a missing node": {
 		File:    "roster/view.go",
@@ -324,10 +339,14 @@ var bugs = inject.Switched{
 func TestHistoriesFindInjectedBugs(t *testing.T) {
 	needs.Time(t)
 	binary := bugs.Compile(t)
-	for name := range bugs {
-		run := exec.Command(binary, "-test.run", "^TestHistories$", "-test.failfast", "-seeds", "100")
+	for name, bug := range bugs {
+		test := "TestHistories"
+		if bug.File == "roster/stop.go" || bug.File == "roster/parcel.go" {
+			test = "TestHandoverHistories"
+		}
+		run := exec.Command(binary, "-test.run", "^"+test+"$", "-test.failfast", "-seeds", "100")
 		run.Env = append(os.Environ(), inject.Switch(name))
-		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: TestHistories/") {
+		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+test+"/") {
 			t.Errorf("%q was not found:\n%s", name, out)
 		}
 	}

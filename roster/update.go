@@ -32,6 +32,11 @@ type update struct {
 	Ousted  banyan.PID // the receiver's agent, if the sender has taken over its keys
 	Compact bool       // the sender understands a replica.State from Compact
 
+	// See fence.go. Older builds send none of these.
+	Fences bool  // the sender has fences and parcels
+	Fence  round // in which the sender last withdrew a process
+	Passed round // the receiver's last Fence whose casts the sender has all sent
+
 	Status  status
 	Full    *replica.State // with it, Runs is complete
 	Changes []replica.Change
@@ -61,6 +66,8 @@ type run struct {
 	PID     banyan.PID // zero unless the process takes messages
 	Strikes int
 	Failure string
+	Ready   bool // it is claimed, and has a slot for its constructor
+	Parcel  bool // casts wait for its next process
 }
 
 // Cast applies an update.
@@ -82,6 +89,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	p.silence = 0
 	p.received = m.Round
 	p.status, p.compact = m.Status, m.Compact
+	p.fence.supported, p.fence.asked, p.fence.answered = m.Fences, m.Fence, m.Passed
 	if m.Clock != nil {
 		p.clock = m.Clock
 	}
@@ -191,6 +199,9 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		WantsAck: news.wantsAck,
 		Ousted:   a.ousted[p.name],
 		Compact:  true,
+		Fences:   true,
+		Fence:    a.fenceRound,
+		Passed:   p.fence.passed,
 		Status:   a.status,
 		Changes:  news.changes,
 		Runs:     news.runs,
@@ -244,6 +255,6 @@ type sendAgain struct{ Peer banyan.Atom }
 
 // greet asks the agent of a node, if there is one, for its state. The next tick repeats that.
 func (a *agent) greet(p *peer) {
-	hello := update{From: a.self.PID(), Round: a.round, Ousted: a.ousted[p.name], Compact: true, Status: a.status}
+	hello := update{From: a.self.PID(), Round: a.round, Ousted: a.ousted[p.name], Compact: true, Fences: true, Status: a.status}
 	_ = banyan.Cast(banyan.NoWait(a.self), banyan.At[*agent](a.decl.processName(), p.name), hello)
 }
