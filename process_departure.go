@@ -15,7 +15,8 @@ type courier interface {
 	Terminating()
 	// Park follows Terminate. The server exits when it returns.
 	Park()
-	// Take replaces the function of the option Leftovers. It is also called after a crash.
+	// Take replaces the function of the option Leftovers. It is also called after a crash, and on any goroutine
+	// after a kill in Terminate.
 	Take(casts []Leftover)
 }
 

@@ -209,6 +209,9 @@ func (p *Self) declareDead(reason error) {
 	}
 	leaves := rel != nil && rel.leave != nil && mine && !p.killed &&
 		(!Abnormal(reason) || departs || rel.gate != nil && p.starting.Load() == nil) // a gate keeps the casts behind a crash
+	if departs && p.ending { // its runner has left the mailbox, so a kill in Terminate need not lose the casts
+		leaves = true
+	}
 	var notes []envelope
 	if leaves {
 		notes = p.takeNotes(&first, outer)

@@ -121,10 +121,11 @@ func feed(ctx context.Context, self *banyan.Self, forward func() error) {
 // maxPushDelay bounds the backoff between attempts to send to a full mailbox.
 const maxPushDelay = 100 * time.Millisecond
 
-// push sends m when the mailbox has space for it.
+// push sends m when the mailbox and its node have space for it.
 func push(ctx context.Context, to banyan.PID, m any) error { //lint:any as for banyan.Send
 	for delay := time.Millisecond; ; delay = min(2*delay, maxPushDelay) {
-		if err := banyan.Send(ctx, to, m); !errors.Is(err, banyan.ErrMailboxFull) {
+		err := banyan.Send(ctx, to, m)
+		if !errors.Is(err, banyan.ErrMailboxFull) && !errors.Is(err, banyan.ErrNodeBusy) {
 			return err
 		}
 		select {

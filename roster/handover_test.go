@@ -25,6 +25,8 @@ type ledger struct {
 	latency  time.Duration // the longest, between any two nodes
 	// begin runs in each constructor. It may be nil.
 	begin func(*account, *banyan.Self) error
+	// overruns says that the test makes a process or a goroutine stop too late, which is logged.
+	overruns bool
 
 	mu       sync.Mutex
 	accepted map[stream]int
@@ -42,6 +44,8 @@ type account struct {
 	key     string
 	polls   []banyan.Later[bool]
 	cleanup time.Duration // how long Terminate takes
+	// stalls makes Terminate outlast its Shutdown, after the account has been counted as gone. It may be nil.
+	stalls func(reason error) bool
 }
 
 func withLedger(t *testing.T, seed uint64, latency time.Duration, f func(l *ledger), opts ...supervisor.ChildOption) {
@@ -73,6 +77,9 @@ func (l *ledger) newAccount(_ context.Context, self *banyan.Self, key string, _ 
 func (a *account) Terminate(_ *banyan.Self, reason error) {
 	pass(a.cleanup)
 	a.l.count(a.key, -1)
+	if a.stalls != nil && a.stalls(reason) {
+		pass(20 * time.Second)
+	}
 	a.l.mu.Lock()
 	defer a.l.mu.Unlock()
 	a.l.reasons = append(a.l.reasons, reason)
@@ -240,7 +247,7 @@ func (l *ledger) expectBalance() {
 		l.t.Error("no process has stopped")
 	}
 	for _, warning := range l.warnings() {
-		if strings.Contains(warning, "casts lost") || strings.Contains(warning, "in time") {
+		if strings.Contains(warning, "casts lost") || !l.overruns && strings.Contains(warning, "in time") {
 			l.t.Errorf("the log has %q", warning)
 			break
 		}
@@ -430,6 +437,29 @@ func TestCastsDuringTerminateMoveOrAreRefused(t *testing.T) {
 	})
 }
 
+func TestBacklogSurvivesAKillInTerminate(t *testing.T) {
+	withLedger(t, 1, 2*time.Millisecond, func(l *ledger) {
+		l.overruns = true
+		var stalled atomic.Int32
+		l.begin = func(a *account, self *banyan.Self) error {
+			if self.Node().Name() == "a@sim" {
+				a.stalls = func(reason error) bool { return errors.Is(reason, roster.ErrMoved) && stalled.Add(1) > 0 }
+			}
+			return nil
+		}
+		for _, key := range l.open(6, "a@sim") {
+			for range 100 {
+				l.cast(l.on("a@sim"), key, entry{For: 100 * time.Millisecond})
+			}
+		}
+		l.join("b@sim")
+		pass(time.Minute)
+		if stalled.Load() == 0 {
+			l.fault("no key has moved")
+		}
+	})
+}
+
 func TestRemovedKeyHandlesItsBacklog(t *testing.T) {
 	withLedger(t, 1, 200*time.Millisecond, func(l *ledger) {
 		for _, key := range l.open(4, three[:2]...) {
@@ -513,6 +543,30 @@ func TestRestartWaitsForGoroutines(t *testing.T) {
 }
 
 // More keys move than a node starts at once. Those that have to wait keep running.
+func TestFailedStartDoesNotWaitForItsGoroutines(t *testing.T) {
+	withLedger(t, 1, 2*time.Millisecond, func(l *ledger) {
+		l.overruns = true
+		var starts atomic.Int32
+		l.begin = func(_ *account, self *banyan.Self) error {
+			if starts.Add(1) > 1 {
+				return nil
+			}
+			self.Go(func(context.Context) error {
+				pass(50 * time.Second)
+				return nil
+			})
+			return errors.New("injected failure")
+		}
+		l.join("a@sim")
+		l.check(l.accounts.Add(l.on("a@sim"), "key", 0))
+		pass(10 * time.Second)
+		if n := starts.Load(); n != 2 {
+			l.fault("%d starts, want 2", n)
+		}
+		l.check(l.accounts.Remove(l.on("a@sim"), "key"))
+	}, supervisor.Shutdown(time.Minute))
+}
+
 func TestKeyStopsOnlyWhenItsSuccessorCanStart(t *testing.T) {
 	withLedger(t, 1, 2*time.Millisecond, func(l *ledger) {
 		l.begin = func(*account, *banyan.Self) error {

@@ -87,6 +87,9 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 	}
 }
 
+// maxLingerAfterFailedStart bounds the wait for goroutines that only Terminate, which has not run, may unblock.
+const maxLingerAfterFailedStart = 5 * time.Second
+
 // lingers reports whether the goroutines of the last process still run. The key stays held for that long, so that they
 // overlap with no successor, on any node.
 func (a *agent) lingers(c *child, now time.Time) bool {
@@ -95,7 +98,11 @@ func (a *agent) lingers(c *child, now time.Time) bool {
 		return false
 	}
 	if left := t.goroutines.Load(); left > 0 && a.decl.shutdown > 0 {
-		if deadline := t.endedAt.Add(a.decl.shutdown); now.Before(deadline) {
+		limit := a.decl.shutdown
+		if t.failed.Load() {
+			limit = min(limit, maxLingerAfterFailedStart)
+		}
+		if deadline := t.endedAt.Add(limit); now.Before(deadline) {
 			a.wakeAt(c, deadline)
 			return true
 		}

@@ -76,7 +76,7 @@ const storeFile = "internal/test/simulator/store.go"
 var injectedBugs = map[string]injectedBug{
 	// Rosters.
 	"roster-starts-before-the-old-process-exits": bug("roster/child.go",
-		"if !s.heldElsewhere &&", "if (BUG || !s.heldElsewhere) &&",
+		"case !heldElsewhere:", "case BUG || !heldElsewhere:",
 		func(s *Scenario) bool { return s.Shifts && doing("restart", "drain", deployCommand)(s) }, twoHolders),
 
 	// Rows that remain.

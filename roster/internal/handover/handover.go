@@ -149,12 +149,18 @@ func (s State) begin(f Facts) (State, Step) {
 	return s.enter(Fencing, f).Next(f)
 }
 
+// maxQuiet bounds Quieting for a longer Shutdown. Calls that overlap leave no quiet moment, so the process then stops
+// taking new ones, and has its Shutdown to reply.
+const maxQuiet = 5 * time.Second
+
 func (s State) quiet(f Facts) (State, Step) {
 	switch {
 	case f.Goal == Retire || s.Withdrawn:
 		return s.enter(Fencing, f).Next(f)
 	case f.Goal == Stay:
 		return State{}, Step{}
+	case f.Owed > 0 && f.Shutdown > maxQuiet && f.Now.Sub(s.Since) >= maxQuiet:
+		return s.enter(Fencing, f).Next(f)
 	case s.awaitsReplies(f, f.Shutdown):
 		return s, poll(f)
 	}

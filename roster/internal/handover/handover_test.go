@@ -61,6 +61,14 @@ func TestNext(t *testing.T) {
 	}
 }
 
+func TestLongShutdownDoesNotProlongQuieting(t *testing.T) {
+	began := time.Unix(1000, 0)
+	facts := Facts{Now: began.Add(maxQuiet), Goal: Move, Owed: 1, Shutdown: time.Hour}
+	if next, step := (State{Phase: Quieting, Since: began}).Next(facts); next.Phase != Fencing || step.Action != Withdraw {
+		t.Errorf("got phase %d and %+v", next.Phase, step)
+	}
+}
+
 func TestNoShutdownKillsAtOnce(t *testing.T) {
 	if _, step := (State{}).Next(Facts{Goal: Move}); step.Action != Kill {
 		t.Errorf("got %+v", step)
