@@ -247,13 +247,13 @@ func TestStoredCastDelaysNoReply(t *testing.T) {
 	})
 }
 
-// The writer calls the notebook, whose handler of the cast calls the writer. One call fails, and both are made again.
+// The writer calls the notebook, whose handler of the cast calls the writer. One call times out, and both are made again.
 func TestStoredCastInCallCycle(t *testing.T) {
 	withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
 		began := time.Now()
 		m := dictate{To: "notebook/bob", Lines: []string{"call writer/ann"}, Then: "end"}
 		_, err := banyan.Call(c.On(2), writers.Of("ann"), m, banyan.Timeout(time.Minute))
-		if took := time.Since(began); took > 4*time.Second {
+		if took := time.Since(began); took > 15*time.Second {
 			t.Errorf("the call returned %v after %v", err, took)
 		}
 		c.Pass(15 * time.Second)

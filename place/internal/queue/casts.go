@@ -18,8 +18,7 @@ import (
 const (
 	// HandoffLife is how long a receiver may handle such a copy.
 	HandoffLife = 2 * store.Timeout
-	// maxConfirmWait is how long a call waits for casts that seem to be in their receiver's mailbox. The receiver may
-	// be waiting for the caller, and only a call that has been sent can be found to close a cycle.
+	// maxConfirmWait is how long the outbox may hold up a reply.
 	maxConfirmWait = time.Second
 )
 
@@ -72,8 +71,6 @@ func (c *Outbox) EndHandoff(p *Parcel, sent bool) {
 	if !c.loaded || p.state == parcelGone {
 		return
 	}
-	r := c.route(p)
-	r.missed = r.missed || !sent
 	if p.state == parcelReady {
 		c.release(p)
 	}
@@ -84,29 +81,18 @@ func (p *Parcel) HandedOff() bool { return p.handoff == handoffSent }
 
 // AwaitCasts returns when a call can no longer overtake the casts of its sender. It does not wait for a cast that the
 // receiver has refused, or for those behind it. A zero deadline is none.
+//
+// A handoff that was sent proves nothing, because a full mailbox on another node drops it silently. So if a cast's
+// handler calls the waiting process, the cycle ends with a timeout.
 func (c *Outbox) AwaitCasts(ctx context.Context, from, to, key string, deadline time.Time) error {
 	id := routeID{from: from, to: to, key: key, urgent: true}
-	trusted := false // the receiver has had time to confirm them
-	mayCall := func() bool {
+	return c.waitUntil(ctx, deadline, func() bool {
+		if c.phase != phaseRunning { // no attempt will be made
+			return true
+		}
 		r := c.routes[id]
-		switch {
-		case c.phase != phaseRunning: // no attempt will be made
-			return true
-		case !c.loaded:
-			return false
-		case r == nil || r.refused:
-			return true
-		}
-		return trusted && !r.missed
-	}
-	soon := time.Now().Add(maxConfirmWait)
-	if deadline.IsZero() || soon.Before(deadline) {
-		if err := c.waitUntil(ctx, soon, mayCall); err != banyan.ErrTimeout {
-			return err
-		}
-		trusted = true
-	}
-	return c.waitUntil(ctx, deadline, mayCall)
+		return c.loaded && (r == nil || r.refused)
+	})
 }
 
 // AwaitDelivery waits until a cast is handled, postponed or refused, but only for maxConfirmWait from its staging.
@@ -180,7 +166,6 @@ func (c *Outbox) noteSetback(r *postRoute) {
 	defer c.mu.Unlock()
 	defer c.routesChanged.Tell()
 	if !r.tries.Postponed {
-		r.missed = true
 		r.refused = r.refused || r.tries.Refused
 		return
 	}
@@ -188,7 +173,7 @@ func (c *Outbox) noteSetback(r *postRoute) {
 		return
 	}
 	// A later cast may be the one that releases it, so it continues on a route of its own.
-	rest := &postRoute{routeID: r.routeID, parcels: r.parcels[1:], inherited: r.inherited, missed: r.missed}
+	rest := &postRoute{routeID: r.routeID, parcels: r.parcels[1:], inherited: r.inherited}
 	c.postponed[r.routeID] = append(c.postponed[r.routeID], r.parcels[0])
 	r.parcels = []*Parcel{r.parcels[0]}
 	r.alone = r.parcels[0].Seq()

@@ -42,7 +42,6 @@ func (c *Outbox) Load() error {
 			p.Inherited = true
 		} else {
 			c.route(p).inherited = true
-			c.route(p).missed = true
 		}
 		c.enqueue(p)
 	}

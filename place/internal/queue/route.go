@@ -27,9 +27,8 @@ type postRoute struct {
 	// inherited says that an earlier holder may have finished the first post, and attempted the next. The row of a
 	// finished post is removed later, so a node that dies of the next one leaves both.
 	inherited bool
-	// missed says that a post of an urgent route may not be in its receiver's mailbox. refused is Tries.Refused for any
-	// attempt at the first post.
-	missed, refused bool
+	// refused is Tries.Refused for any attempt at the first post of an urgent route.
+	refused bool
 }
 
 // Tries counts the attempts at the first post of a route. The host updates it.
@@ -142,7 +141,7 @@ func (c *Outbox) resume(r *postRoute, finished bool) {
 		c.forgetPostponed(r.parcels[0])
 	}
 	if finished {
-		r.missed, r.refused = r.missed || r.tries.Handled, false
+		r.refused = false
 		r.inherited = r.inherited && !r.tries.Handled
 		r.parcels[0], r.parcels, r.tries = nil, r.parcels[1:], Tries{}
 	}
