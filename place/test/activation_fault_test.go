@@ -130,6 +130,7 @@ func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
 			}
 			return errors.Join(err, banyan.Cast(self, purses.Of("bob"), addCents(1)))
 		}))
+		pass(100 * time.Millisecond) // after that delay, the outbox delivers the other casts
 		if got := s.must(purses.Of("bob"), peek).Cents; got != 1 || time.Since(began) > 6*time.Second {
 			t.Errorf("%d cents after %v of virtual time", got, time.Since(began))
 		}
