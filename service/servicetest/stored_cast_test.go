@@ -247,7 +247,7 @@ func TestStoredCastDelaysNoReply(t *testing.T) {
 	})
 }
 
-// The writer calls the notebook, whose handler of the cast calls the writer. One call times out, and both are made again.
+// The writer calls the notebook, whose handler of the cast calls the writer. One call times out, and is made again.
 func TestStoredCastInCallCycle(t *testing.T) {
 	withNotebooks(t, func(t *testing.T, c *servicetest.Cluster) {
 		began := time.Now()
