@@ -179,8 +179,8 @@ type RemoteError struct {
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }
 
-// Is reports whether the original error has matched target. An unregistered result
-// of [errors.New] matches by its exact text. A text never matches a sentinel of Banyan or of the standard library.
+// Is reports whether the original error has matched target. An unregistered target matches by its type, text and
+// fields. A text never matches a sentinel of Banyan, or one that it acts on, such as io.EOF.
 func (e *RemoteError) Is(target error) bool { return typereg.MatchError(e.class, target) }
 
 type shutdownError struct{ reason error }

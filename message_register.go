@@ -193,8 +193,8 @@ func spawnable(name Atom) *constructor {
 // RegisterError gives an error a code, by which errors.Is finds it on other nodes and in storage. It panics if either
 // is taken.
 //
-// In a reply, a result of errors.New matches by its text without a code. Register it if its text may change, if another
-// error has the same text, or if Erlang needs to match it.
+// Without a code, an error matches by its type, text and fields. Register it if these may change, if another error has
+// the same ones, if only the method Is of another error refers to it, or if Erlang needs to match it.
 func RegisterError(code string, err error) {
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
@@ -235,13 +235,16 @@ func ErrorCode(err error) (code string, exact, ok bool) {
 			return c.code, true, true
 		}
 	}
-	wire.mu.RLock()
-	errs := wire.errs // it only grows
-	wire.mu.RUnlock()
-	if guard.Call(func() { code, exact, ok = codeOf(err, errs) }) != nil {
+	if guard.Call(func() { code, exact, ok = codeOf(err, registeredErrors()) }) != nil {
 		return "", false, false
 	}
 	return code, exact, ok
+}
+
+func registeredErrors() []codedError {
+	wire.mu.RLock()
+	defer wire.mu.RUnlock()
+	return wire.errs // it only grows
 }
 
 func codeOf(err error, errs []codedError) (code string, exact, ok bool) {

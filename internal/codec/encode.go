@@ -38,6 +38,8 @@ type encoder struct {
 	tables              int // placeholders written
 	// compactJSON removes the white space from the JSON of protobuf messages, which varies with the executable.
 	compactJSON bool
+	// bareErrors omits the leaves of errors, as omitZero does: see error_class.go.
+	bareErrors bool
 
 	ancestor *ancestor // with omitZero, the type to write the value as; may be nil
 	hints    bool      // see message.go

@@ -51,7 +51,7 @@ func (w *jsonWriter) keyName(p *plan, key reflect.Value) (string, error) {
 
 // key sets key from the name of a member, and returns its encoding.
 func (r *jsonReader) key(p *plan, key reflect.Value, name string) (string, error) {
-	var e encoder
+	e := encoder{bareErrors: true}
 	err := r.parseKey(p, key, name)
 	if err == nil && !key.Comparable() {
 		err = fmt.Errorf("found a slice or a map, expected a comparable %v", p.typ)

@@ -73,7 +73,7 @@ func jsonFormOf(p *plan) *jsonForm {
 
 // marshaled writes the text or the JSON of v, and reports whether one of them round-trips.
 func (w *jsonWriter) marshaled(p *plan, form *jsonForm, v reflect.Value) bool {
-	var want encoder
+	want := encoder{bareErrors: true} // an error is shown as its text
 	if v.Kind() == reflect.Interface && v.IsNil() || want.value(p, v) != nil {
 		return false
 	}
@@ -85,7 +85,7 @@ func (w *jsonWriter) marshaled(p *plan, form *jsonForm, v reflect.Value) bool {
 		if err != nil || out == nil {
 			continue
 		}
-		var got encoder
+		got := encoder{bareErrors: true}
 		back := reflect.New(p.typ).Elem()
 		if newJSONReader(out, w.zones).document(p, back) == nil && got.value(p, back) == nil && bytes.Equal(got.buf, want.buf) {
 			w.buf = append(w.buf, out...)

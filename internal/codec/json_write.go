@@ -28,7 +28,8 @@ const (
 )
 
 // ToJSON renders what ptr points to. The result is compact, deterministic and on one line, and FromJSON reads it back
-// as a value with the same encoding. It omits unknown fields: see [Tracker.HasUnknown].
+// as a value with the same encoding, except for the leaves of errors. It omits unknown fields: see
+// [Tracker.HasUnknown].
 func (t *Type) ToJSON(ptr reflect.Value) ([]byte, error) {
 	if err := new(encoder).value(t.plan, ptr.Elem()); err != nil { // jsonWriter does not check for cycles
 		return nil, err

@@ -163,8 +163,12 @@ func (d *decoder) term(p *plan, v reflect.Value, decl *reflect.StructField) (*ke
 		return nil, fmt.Errorf("the stored value is not a map, so it does not fit %v", p.typ)
 	}
 	v.SetZero()
+	var err error
 	if decl != nil && options(decl) != "" {
-		return nil, etfFields.ReadField(*decl, term, v.Addr().UnsafePointer())
+		err = etfFields.ReadField(*decl, term, v.Addr().UnsafePointer())
+	} else {
+		err = unmarshalTerm(v.Addr(), term)
 	}
-	return nil, unmarshalTerm(v.Addr(), term)
+	restoreLeaves(v.Addr(), term)
+	return nil, err
 }

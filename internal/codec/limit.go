@@ -72,6 +72,7 @@ func MarshalWithin(v reflect.Value, limit Limit) (data []byte, _ error) {
 func (t *Type) AppendWithin(b []byte, v reflect.Value, limit Limit) ([]byte, error) {
 	v = addressable(v)
 	e := encoder{buf: append(slices.Grow(b, 32), magic...), hints: true, limit: limit.Bytes}
+	e.bareErrors = v.Type() == reflect.TypeFor[error]() // WithErrorClass adds its whole class
 	err := e.whole(t.plan, v)
 	switch {
 	case !errors.Is(err, errLimit):

@@ -144,6 +144,7 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 			return fmt.Errorf("%s: %w", m.name, err)
 		}
 	}
+	data = append(data, e.leavesOf(v)...)
 	if e.exceeds(len(data)) {
 		return errLimit
 	}

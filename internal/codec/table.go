@@ -67,15 +67,17 @@ func storedKeyStep(p *plan, key string) string {
 	return keyStep(v)
 }
 
-func encodeKey[K any](key *K) ([]byte, error) { return encodeValue(key, "the key", "use a hash of it") }
+func encodeKey[K any](key *K) ([]byte, error) {
+	return encodeValue(encoder{bareErrors: true}, key, "the key", "use a hash of it")
+}
 
 // encodeValue refuses only what fits into no commit. The exact limits are checked later.
-func encodeValue[T any](v *T, name, remedy string) ([]byte, error) {
+func encodeValue[T any](e encoder, v *T, name, remedy string) ([]byte, error) {
 	p, err := planOf(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{limit: MaxRow}
+	e.limit = MaxRow
 	value := reflect.ValueOf(v).Elem()
 	err = e.value(p, value)
 	if errors.Is(err, errLimit) {
@@ -133,7 +135,7 @@ func Set[K, V any](t *Table, key K, v V) {
 	}
 	var data []byte
 	if err == nil {
-		data, err = encodeValue(&v, "the element", remedyDivide)
+		data, err = encodeValue(encoder{}, &v, "the element", remedyDivide)
 	}
 	switch {
 	case err != nil && t.err == nil:
@@ -234,7 +236,7 @@ func (d *decoder) table(p *plan, v reflect.Value) (err error) {
 			return at(keyStep(key), err)
 		}
 		if converted { // the key may be a term
-			var canonical encoder
+			canonical := encoder{bareErrors: true}
 			if err := canonical.value(p.key, key); err != nil {
 				return at("[key]", err)
 			}

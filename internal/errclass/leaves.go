@@ -21,6 +21,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -28,8 +29,8 @@ import (
 // The term of an error has its text and at most one code. The other sentinels in its chain, its leaves, follow the
 // verdict in its class, so that errors.Is still finds them. Each is a kind, a length as a varint, and a name.
 //
-// Only the program's own sentinels match by text. Those that Banyan classifies by are registered, standard or reserved,
-// and no text stands for any of these.
+// The sentinels that Banyan classifies by are registered, standard or reserved. No text or digest stands for any of
+// these.
 
 // The kinds of leaves are stored. A reader skips those that it does not know.
 const (
@@ -119,6 +120,7 @@ func WithLeavesOfWork(class []byte, err error) []byte {
 
 // withLeaves leaves out one of standard, or none if omitted is nil.
 func withLeaves(class []byte, err, omitted error) []byte {
+	err = failure.Usable(err)
 	code, exact, _ := banyan.ErrorCode(err)
 	if exact { // it decodes as itself
 		return class
@@ -213,24 +215,36 @@ func (l *Leaves) addOwn(err, coded error) {
 	for kind, name := range carried.all() {
 		l.add(kind, name)
 	}
-	if remote || len(failure.Wrapped(err)) > 0 || errors.Is(coded, err) {
+	if remote || errors.Is(coded, err) {
 		return
 	}
-	if code, exact, _ := banyan.ErrorCode(err); exact && !isRuntimeCode(code) {
+	if code, registered := friend.Of[banyan.Node]().OwnErrorCode(err); registered && !isRuntimeCode(code) {
 		l.add(kindCode, code)
 	} else if matchesByText(err) {
 		l.add(kindText, err.Error())
 	}
+	if m, ok := err.(matcher); ok && !isOfBanyan(reflect.TypeOf(err)) {
+		l.addClaimed(m, coded)
+	}
 }
 
-// matchesByText reports whether err is an unregistered result of errors.New, and not a sentinel of Banyan or of the
-// standard library.
+// addClaimed adds the registered errors that the method Is of an error accepts. No list has the unregistered ones.
+func (l *Leaves) addClaimed(m matcher, coded error) {
+	for code, registered := range friend.Of[banyan.Node]().RegisteredErrors() {
+		if !isRuntimeCode(code) && m.Is(registered) && !errors.Is(coded, registered) {
+			l.add(kindCode, code)
+		}
+	}
+}
+
+// matchesByText reports whether err is an unregistered result of errors.New, and neither a sentinel of Banyan nor
+// one of standard.
 func matchesByText(err error) bool {
 	if reflect.TypeOf(err) != plainType || slices.Contains(standard, err) {
 		return false
 	}
 	_, isReserved := slices.BinarySearch(reserved, err.Error())
-	_, registered, _ := banyan.ErrorCode(err)
+	_, registered := friend.Of[banyan.Node]().OwnErrorCode(err)
 	return !isReserved && !registered
 }
 
@@ -241,6 +255,7 @@ func matches(class string, target error) bool {
 }
 
 func (l Leaves) match(target error) bool {
+	digest, digested := "", false
 	for kind, name := range l.all() {
 		var found bool
 		switch kind {
@@ -252,7 +267,10 @@ func (l Leaves) match(target error) bool {
 			registered, ok := banyan.ErrorByCode(name)
 			found = ok && !isRuntimeCode(name) && errors.Is(registered, target)
 		case kindDigest:
-			found = digestOf(target) == name
+			if !digested {
+				digest, digested = digestOf(target), true
+			}
+			found = digest != "" && digest == name
 		}
 		if found {
 			return true

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -27,25 +26,17 @@ const reservedHeader = `// SPDX-License-Identifier: Apache-2.0
 
 package errclass
 
-// reserved has the sorted texts of the sentinels of Banyan and of the standard library that are neither registered nor
-// in standard. At run time, only its text tells such a sentinel from one of the program.
+// reserved has the sorted texts of the sentinels of Banyan that are not registered. At run time, only its text tells
+// such a sentinel from one of the program.
 var reserved = []string{
 `
 
-// TestReservedTexts fails if an error of a program could match a sentinel of Banyan or of the standard library.
+// TestReservedTexts fails if an error of a program could match a sentinel of Banyan.
 func TestReservedTexts(t *testing.T) {
-	counts := map[string]int{}
-	library := func(s sentinels, name string) bool { return !s.registered[name] }
-	countSentinels(t, "../..", counts, library, "bench", "cmd", "examples", "test", "proof")
-	exported := func(s sentinels, name string) bool { return ast.IsExported(name) || s.aliased[name] }
-	countSentinels(t, filepath.Join(build.Default.GOROOT, "src"), counts, exported, "cmd", "testing", "vendor")
-	for _, known := range standard {
-		counts[known.Error()]--
-	}
-	maps.DeleteFunc(counts, func(_ string, n int) bool { return n <= 0 })
+	texts := unregisteredSentinels(t, "../..", "bench", "cmd", "examples", "test", "proof")
 
 	source := reservedHeader
-	for _, text := range slices.Sorted(maps.Keys(counts)) {
+	for _, text := range slices.Sorted(maps.Keys(texts)) {
 		source += fmt.Sprintf("\t%q,\n", text)
 		if !*updateReserved && !slices.Contains(reserved, text) {
 			t.Errorf("%q is not reserved: run go test ./internal/errclass -run Reserved -update", text)
@@ -60,11 +51,11 @@ func TestReservedTexts(t *testing.T) {
 
 // sentinels describes the variables of one package, by name.
 type sentinels struct {
-	texts               map[string]string
-	registered, aliased map[string]bool
+	texts      map[string]string
+	registered map[string]bool
 }
 
-func countSentinels(t *testing.T, root string, counts map[string]int, keep func(sentinels, string) bool, skip ...string) {
+func unregisteredSentinels(t *testing.T, root string, skip ...string) (texts map[string]bool) {
 	packages := map[string]sentinels{}
 	err := filepath.WalkDir(root+"/", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -85,7 +76,7 @@ func countSentinels(t *testing.T, root string, counts map[string]int, keep func(
 		}
 		dir := filepath.Dir(path)
 		if packages[dir].texts == nil {
-			packages[dir] = sentinels{map[string]string{}, map[string]bool{}, map[string]bool{}}
+			packages[dir] = sentinels{map[string]string{}, map[string]bool{}}
 		}
 		packages[dir].read(file)
 		return nil
@@ -93,13 +84,15 @@ func countSentinels(t *testing.T, root string, counts map[string]int, keep func(
 	if err != nil {
 		t.Fatal(err)
 	}
+	texts = map[string]bool{}
 	for _, s := range packages {
 		for name, text := range s.texts {
-			if keep(s, name) {
-				counts[text]++
+			if !s.registered[name] {
+				texts[text] = true
 			}
 		}
 	}
+	return texts
 }
 
 func (s sentinels) read(file *ast.File) {
@@ -122,8 +115,6 @@ func (s sentinels) readVariables(spec *ast.ValueSpec) {
 	for i, value := range spec.Values {
 		name := spec.Names[i].Name
 		switch v := value.(type) {
-		case *ast.Ident:
-			s.aliased[v.Name] = s.aliased[v.Name] || ast.IsExported(name)
 		case *ast.CompositeLit:
 			if name == "builtin" { // the codes of the root package
 				s.readBuiltin(v)

@@ -21,9 +21,13 @@ var windowsCodes = map[syscall.Errno][]syscall.Errno{
 }
 
 // Is is like errors.Is for any of the targets. On Windows it also matches their equivalents in windowsCodes.
+// It does not match an error of another node, which says nothing about the sockets and files of this one.
 func Is(err error, targets ...syscall.Errno) bool { return is(runtime.GOOS, err, targets) }
 
 func is(goos string, err error, targets []syscall.Errno) bool {
+	if _, local := errors.AsType[syscall.Errno](err); !local {
+		return false
+	}
 	matches := func(code syscall.Errno) bool { return errors.Is(err, code) }
 	for _, target := range targets {
 		if matches(target) || goos == "windows" && slices.ContainsFunc(windowsCodes[target], matches) {
