@@ -70,6 +70,8 @@ type nestedCall struct {
 	writes  bool
 	began   time.Time
 	message reflect.Value // invalid if there is none
+	// declaredIdempotent is only for the add log of run. Unlike stamp.idempotent, the receiver does not get it.
+	declaredIdempotent bool
 	stamp
 }
 

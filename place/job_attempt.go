@@ -307,12 +307,12 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	}
 	switch {
 	case dead:
-		r.giveUp(p, item, reportedError(item, result))
+		r.giveUp(p, item, reportedError(item, result), result.Held)
 	case result.State == runExpired || r.isOverdue(&item):
 		expired := internals{}.Expired(item.Error, item.ErrorCode, item.Doubt == store.InDoubt)
 		item.Error = shortErrorText(expired.Error())
 		item.Failed = c.p.clock.Now().UnixMicro()
-		r.giveUp(p, item, errclass.Also(expired, errclass.Leaves(item.ErrorLeaves)))
+		r.giveUp(p, item, errclass.Also(expired, errclass.Leaves(item.ErrorLeaves)), false)
 	default:
 		item.Due = store.Earlier(storedTime(c.p.clock.Now().Add(wait)), r.d.deadlineOf(&item))
 		c.Replace(p.Parcel, item, queue.AsRetry)

@@ -59,15 +59,15 @@ func (r *jobRunner) doubtAfter(p dueJob, result jobResult) store.Doubt {
 	return store.InDoubt
 }
 
-// giveUp reports a job to its sender, or else makes it a dead letter.
-func (r *jobRunner) giveUp(p dueJob, item store.Item, cause error) {
+// giveUp reports a job to its sender, or else makes it a dead letter. held is as in jobResult.
+func (r *jobRunner) giveUp(p dueJob, item store.Item, cause error, held bool) {
 	c := p.c
 	// A job that was canceled or replaced while it ran must not be reported as failed.
 	if current, err := c.IsCurrent(p.Parcel); err == nil && !current {
 		c.Remove(p.Parcel)
 		return
 	}
-	if report := r.d.job.onFailure; report != nil && c.answerable() {
+	if report := r.d.job.onFailure; report != nil && c.answerable() && !held {
 		m, err := report(carry.Set(item.Carried).Into(context.Background()), item.Data, cause)
 		if err == nil {
 			logqueue.Of(c.p.node).Warn("job failed for good, reporting to its sender", append(attrsOf(item), "error", item.Error)...)

@@ -36,6 +36,7 @@ type sentRows struct {
 	tickets    []*ticket
 	releases   []func() // free its positions; nil in a transaction, which does that itself
 	unlogged   bool     // the work's add log does not get it
+	keyed      bool     // it has a key of Once
 
 	scope      *sentScope
 	to, series string
@@ -101,6 +102,7 @@ func (r txRow) sentRows(ctx context.Context, tx *db.Tx) (*sentRows, error) {
 		f = nestedFingerprint(r.content).within(scope.request)
 	}
 	s := &sentRows{scope: scope, to: r.to.name(), exclusive: r.item.To != "" || scope.request != ""}
+	s.keyed = r.key.ID != ""
 	s.series = digestOf(scope.id, "sent", r.item.To, r.item.Key, r.item.Name, r.name, r.key.ID)
 	next := func(sort string) string {
 		if tx != nil {
@@ -234,6 +236,6 @@ func (s *sentRows) end(err error) {
 		premises.Undelivered(premise.Untracked)
 	}
 	if err == nil && s.byPosition != nil && !s.unlogged {
-		run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail})
+		run.noteSent(s.series, fingerprint{s.byPosition.Digest, s.byPosition.Detail}, s.keyed)
 	}
 }

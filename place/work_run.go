@@ -5,7 +5,6 @@ package place
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"strconv"
@@ -16,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -155,6 +153,7 @@ func (r *workRun) ticket(ctx context.Context, to callee, retention time.Duration
 		return nil, err
 	}
 	n.ttl = max(r.lifetime(retention), time.Until(deadline)+clockSkew)
+	n.declaredIdempotent = idempotent
 	n.distinct = addsJob && r.request == ""
 	if !to.Receipts { // it runs in each attempt, but its own calls take effect once
 		return &ticket{stamp: n.causeOnlyStamp(idempotent)}, noteOwnEffect(ctx, to.Name)
@@ -297,7 +296,7 @@ func (r *workRun) callEnded(n *nestedCall, end callEnd) {
 	switch {
 	case !answered:
 	case end.err == nil && !end.unchanged:
-		r.noteSent(n.prefix, n.fingerprint)
+		r.noteSent(n.prefix, n.fingerprint, n.declaredIdempotent)
 	case premises != nil:
 		premises.Unchanged(n.to, n.sendID())
 	}
@@ -320,8 +319,8 @@ func (r *workRun) builtOn(to, send string) {
 	r.vacated = nil
 }
 
-// noteSent adds a message that has taken effect to the log of the work.
-func (r *workRun) noteSent(series string, f fingerprint) {
+// noteSent adds a message that has taken effect to the log of the work. declared is as in addlog.Message.
+func (r *workRun) noteSent(series string, f fingerprint, declared bool) {
 	if r.log == nil {
 		return
 	}
@@ -329,20 +328,20 @@ func (r *workRun) noteSent(series string, f fingerprint) {
 	for rest := parseDetail(f.detail).columns; rest != ""; rest = rest[columnSize:] {
 		paths = append(paths, rest[:pathSize]...)
 	}
-	r.log.Sent(series, string(paths), f.digest)
+	r.log.Sent(addlog.Message{Series: series, Digest: f.digest, Shape: string(paths), Declared: declared})
 }
 
 // end is called with the result of the work's function, before its trail is closed. It returns the error to report.
 func (r *workRun) end(ctx context.Context, err error) error {
 	_, continues := continuationOf(err)
-	if err == nil || continues {
-		r.checkRestart(ctx)
-		r.done.Store(err == nil)
+	if (err == nil || continues) && r.log.Resumed() {
+		err, continues = r.refuseResumed(ctx), false
 	}
 	if continues {
 		r.trail.EndRound()
 	}
 	if err == nil {
+		r.done.Store(true)
 		return nil
 	}
 	premises := r.premises.Load()
@@ -354,20 +353,11 @@ func (r *workRun) end(ctx context.Context, err error) error {
 		"another, read after the change)", err, premises.Replayed())
 }
 
-var errResumed = errors.New("its retry did not start from the top, so new messages may have been taken for repeats: " +
-	resumeRemedy)
-
-const resumeRemedy = "name each message with place.Once, or keep the cursor in an entity and return place.Continue after each step of it"
-
-// checkRestart reports work that has succeeded, but has not sent what its earlier attempts did.
-func (r *workRun) checkRestart(ctx context.Context) {
-	if !r.log.Resumed() {
-		return
+// refuseResumed returns the error of work that has succeeded, but has lost messages on the way.
+func (r *workRun) refuseResumed(ctx context.Context) error {
+	err := addlog.ResumedError{}
+	if strict := nodelocal.Get[turn.Strict](banyan.NodeOf(ctx)); strict != nil {
+		strict(fmt.Errorf("place: %s: %w", cmp.Or(r.name, r.id), err))
 	}
-	node := banyan.NodeOf(ctx)
-	logqueue.Of(node).Error("retry did not start from the top, and messages may be lost", "work", r.name, "id", r.id,
-		"remedy", resumeRemedy)
-	if strict := nodelocal.Get[turn.Strict](node); strict != nil {
-		strict(fmt.Errorf("place: %s: %w", cmp.Or(r.name, r.id), errResumed))
-	}
+	return Permanent(err)
 }

@@ -229,6 +229,8 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	case s.err == nil:
 		e.Uncertain = false
 		e.finish(outcome{Value: value})
+	case errors.Is(s.err, addlog.ResumedError{}): // also if it was interrupted, since another attempt would hide the loss
+		x.fail(&e, p, s, log)
 	case x.ctx.Err() != nil, r.stopped.Load():
 		// The node is stopping, or the step has begun another one that has to wait. Neither is a failure. The next job
 		// finds the step running, and so in doubt.

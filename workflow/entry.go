@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/addlog"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place"
@@ -320,6 +321,9 @@ func (e *entry) fail(s setback, next retry.Decision) {
 
 	replyLost := isCall && (errors.Is(s.err, banyan.ErrReplyLost) || errors.Is(s.err, place.ErrKeyReused))
 	switch unrepeatable := replyLost || errors.Is(s.err, errResultLost) || errors.Is(s.err, calltrail.ErrTooOld); {
+	case errors.Is(s.err, addlog.ResumedError{}):
+		e.hold(s.err)
+		return
 	case unrepeatable && e.undoneByID():
 		e.finish(e.Outcome)
 		return

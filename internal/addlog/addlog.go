@@ -118,11 +118,17 @@ type Attempt struct {
 	earlierAdded []entry
 	// These have the stored entries that this attempt has not repeated.
 	foreign, unsent counts
-	repeated        map[entry]bool                     // the sent entries that it has
 	byShape         map[sortHash]map[shapeHash][]entry // the stored sent entries; nil until a message is not among them
+	// repeats has the stored sent entries that this attempt has repeated, except for Declared messages.
+	repeats map[entry]repeat
 
-	sentNew        bool
-	repeatAfterNew bool
+	sentNew bool
+}
+
+// repeat describes the messages of an attempt that equal one of an earlier attempt.
+type repeat struct {
+	count    int  // also of those that have exceeded the earlier ones, and taken effect
+	afterNew bool // one was taken for a repeat after the attempt had sent something new
 }
 
 // Resume begins an attempt. stored is empty for the first.
@@ -130,7 +136,7 @@ func Resume(stored []byte) *Attempt {
 	a := &Attempt{stored: stored, log: decode(stored)}
 	a.earlierAdded, a.log.added = a.log.added, nil
 	if len(stored) > 1 {
-		a.foreign, a.unsent, a.repeated = countsOf(a.log.foreign), countsOf(a.log.sent), map[entry]bool{}
+		a.foreign, a.unsent, a.repeats = countsOf(a.log.foreign), countsOf(a.log.sent), map[entry]repeat{}
 	}
 	return a
 }
@@ -163,18 +169,32 @@ func (a *Attempt) Forget(sort string) {
 	maps.DeleteFunc(a.foreign, func(e entry, _ int) bool { return e.sort() == hash })
 }
 
-// Sent records a message of a series that has taken effect, now or in an earlier attempt. shape names its fields.
-func (a *Attempt) Sent(series, shape, digest string) {
-	e := entryOf(series, digest)
-	ofShape := sha256.Sum256([]byte(shape))
+// Message is one that has taken effect, now or in an earlier attempt.
+type Message struct {
+	Series, Digest string
+	Shape          string // names its fields
+	// Declared says that the program has said what an equal message means: it has a key, or is idempotent.
+	Declared bool
+}
+
+// Sent records a message.
+func (a *Attempt) Sent(m Message) {
+	e := entryOf(m.Series, m.Digest)
+	ofShape := sha256.Sum256([]byte(m.Shape))
 	copy(e[entrySize-shapeSize:], ofShape[:])
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	switch earlier, repeats := a.takeUnsent(e); {
-	case repeats:
-		a.repeated[earlier] = true
-		a.repeatAfterNew = a.repeatAfterNew || a.sentNew
-	case len(a.log.sent) < MaxEntries:
+	if earlier, repeats := a.takeUnsent(e); repeats {
+		if !m.Declared {
+			a.repeats[earlier] = repeat{count: a.repeats[earlier].count + 1, afterNew: a.sentNew}
+		}
+		return
+	}
+	if r, repeated := a.repeats[e]; repeated {
+		r.count++
+		a.repeats[e] = r
+	}
+	if len(a.log.sent) < MaxEntries {
 		a.sentNew = true
 		a.log.sent = append(a.log.sent, e)
 	}
@@ -208,21 +228,39 @@ func (a *Attempt) takeUnsent(e entry) (_ entry, ok bool) {
 	return entry{}, false
 }
 
-// Resumed is called when the attempt has succeeded. It reports whether the attempt has left out messages of an earlier
-// one in a way that makes its repeats doubtful. Work that skips what it finds done, and then repeats its last message,
-// does not. a may be nil.
+// Resumed is called when the attempt has succeeded. It reports whether a message was taken for a repeat only because of
+// its rank among equal ones, although the attempt has not counted those from the top. a may be nil.
+//
+// A message that no attempt sends twice is identified by its content. So work may skip what it finds done, and repeat
+// the rest in any order.
 func (a *Attempt) Resumed() bool {
 	if a == nil {
 		return false
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for e := range a.unsent {
-		if a.repeatAfterNew || a.repeated[e] {
+	if len(a.unsent) == 0 { // it has sent all that the earlier attempts did
+		return false
+	}
+	for e, r := range a.repeats {
+		if a.unsent[e] > 0 { // it has left out some of the equal messages, and nothing says which
+			return true
+		}
+		if r.count > 1 && r.afterNew { // they go with other messages than before, as a count goes with each item
 			return true
 		}
 	}
 	return false
+}
+
+// ResumedError is the result of work whose function has succeeded in an attempt that is Resumed. Such work is held for
+// an operator: a retry would find nothing left to do, and a compensation would undo what has never taken effect.
+type ResumedError struct{}
+
+func (ResumedError) Error() string {
+	return "its retry did not start from the top, so new messages were taken for repeats of equal ones: check what its " +
+		"receivers lack; name each message with place.Once, or keep the cursor in an entity and return place.Continue " +
+		"after each step of it"
 }
 
 // End is called when the attempt has ended with a setback. It returns the log to store, or nil if the stored one is

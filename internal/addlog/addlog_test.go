@@ -21,14 +21,14 @@ var (
 	poll    = retry.Setback{After: time.Second, Asked: true}
 )
 
-// attempt sends messages such as "a1", whose sort is their letter. Another build appends "+". It returns those that
-// were not skipped.
+// attempt sends messages such as "a1", whose sort is their letter. Another build appends "+". Those of sort k are
+// Declared. It returns those that were not skipped.
 func attempt(stored []byte, messages string) (a *Attempt, sent []string) {
 	a = Resume(stored)
 	for m := range strings.FieldsSeq(messages) {
 		_ = a.Add(m[:1], m, func() error { // it returns nil
 			sent = append(sent, m)
-			a.Sent(m[:1], m[len(strings.TrimRight(m, "+")):], m)
+			a.Sent(Message{Series: m[:1], Digest: m, Shape: m[len(strings.TrimRight(m, "+")):], Declared: m[0] == 'k'})
 			return nil
 		})
 	}
@@ -86,6 +86,14 @@ func TestResumed(t *testing.T) {
 		{"z1 a1 b1", "z1 c1", false},
 		{"a1 a2", "a2 a3", false},
 		{"a1 a2 b1", "a1+ a2+ b1", false}, // a deploy has added a field
+		{"a1 b1", "c1 b1", false},         // it has found a done, and goes on in the order of a map
+		{"a1 a1 b1", "c1", false},         // nothing was taken for a repeat
+		{"z1 a1 z1", "z1 z1", false},
+		{"a1 a1", "c1 a1 a1 a1", false},
+		{"k1 k1 k1", "k1", false},
+		{"a1 k1 b1 k1", "c1 k1 d1 k1", false},
+		{"a1 z1", "c1 z1 d1 z1", true},
+		{"k1 z1 k2 z1", "k3 z1 k4 z1", true},
 		{"a1 a1 a1", "a1", true},
 		{"a1 a1 a1", "a1+", true},
 		{"a1 z1 b1 z1", "c1 z1 d1 z1", true}, // a cursor, and a counter

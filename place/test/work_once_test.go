@@ -423,26 +423,131 @@ func TestEachRoundOfAJobIsNewWork(t *testing.T) {
 	}, baskets, job, servicetest.FewShards())
 }
 
-func TestRetryThatResumesIsReported(t *testing.T) {
-	var cursor atomic.Int32
-	job := place.Jobs("fill", func(ctx context.Context, key string) error {
-		for ; cursor.Load() < 5; cursor.Add(1) {
-			if cursor.Load() == 3 && place.Attempt(ctx) == 1 {
-				return errMailDown
-			}
-			if err := place.Post(ctx, baskets.Of(key), basketPost{Item: "x"}); err != nil {
+// fillFromCursor posts five equal items, and fails once after the third. Its cursor makes the last two look like repeats.
+func fillFromCursor(ctx context.Context, key string, cursor *atomic.Int32, failed *atomic.Bool) error {
+	for ; cursor.Load() < 5; cursor.Add(1) {
+		if cursor.Load() == 3 && !failed.Swap(true) {
+			return errMailDown
+		}
+		if err := place.Post(ctx, baskets.Of(key), basketPost{Item: "x"}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+const resumedText = "its retry did not start from the top"
+
+// strictReports collects what would fail the test.
+func strictReports(c *servicetest.Cluster) *events {
+	reported := new(events)
+	nodelocal.Set[turn.Strict](c.Service(0).Node, func(err error) { reported.add(err.Error()) })
+	return reported
+}
+
+func TestJobThatResumesIsADeadLetter(t *testing.T) {
+	for _, continues := range []bool{false, true} {
+		var cursor atomic.Int32
+		var failed, repaired atomic.Bool
+		job := place.Jobs("fill", func(ctx context.Context, key string) error {
+			if err := fillFromCursor(ctx, key, &cursor, &failed); err != nil || !continues || repaired.Load() {
 				return err
 			}
+			return place.Continue(ctx, time.Second)
+		})
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			reported := strictReports(c)
+			must(t, job.Enqueue(c.On(0), "a"))
+			c.Pass(time.Minute)
+			if got := reported.all(); len(got) != 1 || !strings.Contains(got[0], `job "fill": `+resumedText) {
+				t.Errorf("got the reports %q", got)
+			}
+			letters := allDeadLetters(t, c)
+			if len(letters) != 1 || !strings.Contains(letters[0].Error, resumedText) || !strings.Contains(letters[0].Error, "place.Once") {
+				t.Fatalf("got the dead letters %+v", letters)
+			}
+			cursor.Store(0)
+			repaired.Store(true)
+			must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letters[0].ID))
+			c.Pass(time.Minute)
+			expectItems(t, c, "a", "x", "x", "x", "x", "x")
+		}, baskets, job, servicetest.FewShards())
+	}
+}
+
+type startFill struct{ Key string }
+
+var (
+	fillCursor atomic.Int32
+	fillFailed atomic.Bool
+	fillJob    = place.Jobs("reported_fill", func(ctx context.Context, key string) error {
+		return fillFromCursor(ctx, key, &fillCursor, &fillFailed)
+	}, place.OnFailure(func(string, error) basketPost { return basketPost{Item: "compensated"} }))
+)
+
+func (m startFill) Call(_ *basket, self *banyan.Self) (bool, error) {
+	return true, fillJob.Add(self, m.Key)
+}
+
+func TestJobThatResumesIsNotReportedAsFailed(t *testing.T) {
+	banyan.RegisterCall[startFill]("%test_start_fill")
+	fillCursor.Store(0)
+	fillFailed.Store(false)
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		strictReports(c)
+		_, err := banyan.Call(c.On(0), baskets.Of("sender"), startFill{"a"})
+		must(t, err)
+		c.Pass(time.Minute)
+		expectItems(t, c, "sender")
+		if letters := allDeadLetters(t, c); len(letters) != 1 {
+			t.Errorf("got the dead letters %+v", letters)
 		}
-		return nil
+	}, baskets, fillJob, servicetest.FewShards())
+}
+
+func TestStepThatResumesParksItsRun(t *testing.T) {
+	var cursor atomic.Int32
+	var failed, undone atomic.Bool
+	flow := workflow.Define("fill", func(r *workflow.Run, key string) (bool, error) {
+		return workflow.Step(r, "fill", func(ctx context.Context, key string) (bool, error) {
+			return true, fillFromCursor(ctx, key, &cursor, &failed)
+		}, key, workflow.UndoByID(func(context.Context, string, string) error {
+			undone.Store(true)
+			return nil
+		}))
 	})
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
-		var reported events
-		nodelocal.Set[turn.Strict](c.Service(0).Node, func(err error) { reported.add(err.Error()) })
-		must(t, job.Enqueue(c.On(0), "a"))
+		reported := strictReports(c)
+		must(t, flow.Start(c.On(0), "1", "a"))
+		c.Pass(10 * time.Minute)
+		info, err := flow.Of("1").Get(c.On(0))
+		must(t, err)
+		if info.Status != workflow.Parked || !strings.Contains(info.Problem, resumedText) || len(reported.all()) != 1 {
+			t.Fatalf("got %+v, and the reports %q", info, reported.all())
+		}
+		must(t, flow.Of("1").Settle(c.On(0), "fill", true, []byte("true")))
+		if done, err := flow.Wait(c.On(0), "1"); !done || err != nil || undone.Load() {
+			t.Errorf("got %t, %v; undone: %t", done, err, undone.Load())
+		}
+	}, baskets, flow, servicetest.FewShards())
+}
+
+// The retry skips an item that is done, and repeats one after a new one, as the order of a map or of goroutines has it.
+func TestRetryMaySkipWhatIsDone(t *testing.T) {
+	job := place.Jobs("fill", func(ctx context.Context, _ string) error {
+		if place.Attempt(ctx) == 1 {
+			return errors.Join(addItem(ctx, "a", "x"), addItem(ctx, "b", "x"), errMailDown)
+		}
+		return errors.Join(addItem(ctx, "c", "x"), addItem(ctx, "b", "x"))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, job.Enqueue(c.On(0), ""))
 		c.Pass(time.Minute)
-		if got := reported.all(); len(got) != 1 || !strings.Contains(got[0], `job "fill": its retry did not start from the top`) {
-			t.Errorf("got the reports %q", got)
+		for _, key := range []string{"a", "b", "c"} {
+			expectItems(t, c, key, "x")
+		}
+		if letters := allDeadLetters(t, c); len(letters) != 0 {
+			t.Errorf("got the dead letters %+v", letters)
 		}
 	}, baskets, job, servicetest.FewShards())
 }
