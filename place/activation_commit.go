@@ -114,7 +114,9 @@ const (
 )
 
 // HoldsReplies implements turn.Gate.
-func (a *activation) HoldsReplies() bool { return a.d.saving.gated() || a.deleting }
+func (a *activation) HoldsReplies() bool {
+	return a.d.saving.gated() || a.deleting || a.unaccepted() != nil
+}
 
 // HoldsCasts implements turn.Gate. With Saved, only those wait that a rerun must not repeat.
 func (a *activation) HoldsCasts(to reflect.Type) bool {
@@ -132,6 +134,9 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 		defer a.tenure.owed.remove(owedReply{a, handled})
 	}
 	if !a.d.saving.gated() && (!own || !a.deleting) {
+		if own {
+			r = a.acceptBeforeReply(r, handled)
+		}
 		r.Send()
 		a.stopAfterTurn(false)
 		return

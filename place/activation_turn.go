@@ -136,6 +136,9 @@ func loadState(state savedState, r store.Record, elements []store.Element) (diff
 
 // Begin implements turn.Gate.
 func (a *activation) Begin(m turn.Message) error {
+	if w := a.turnWork; w != nil {
+		w.accepted = false
+	}
 	if m.Continues && a.machine != nil { // see FinishStep
 		return nil
 	}
@@ -230,7 +233,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 			c.renewTrail()
 		}
 		a.judgeProbe()
-		err = a.complete()
+		err = a.acceptAndComplete()
 		if c := a.cause.Load(); c != nil {
 			if err != nil {
 				c.closeTrail()
@@ -352,7 +355,7 @@ func (a *activation) complete() error {
 
 // target describes the store for the state of the open turn.
 func (a *activation) target() codec.Target {
-	to := codec.Target{Limit: math.MaxInt, RowSize: a.entry.ElementSize, Acknowledged: a.d.saving.lazy()}
+	to := codec.Target{Limit: math.MaxInt, RowSize: a.entry.ElementSize}
 	if len(a.d.stores) == 0 {
 		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders.all()) - a.work().itemsSize - a.record.Calls.Size() -
 			len(a.d.indexes)*store.IndexEntrySize

@@ -33,6 +33,9 @@ type turnWork struct {
 	absent      bool   // its message was not handled, because the entity does not exist
 	written     bool   // a handler that may write has returned, and a Behaviour may run further ones
 	restart     bool   // its handler panicked, so unsaved fields may be inconsistent
+	// These are for activation_accept.go.
+	accepted     bool // its changes have been, and no handler has run since
+	replyRefused bool // its caller has been told that they cannot be saved
 	// staysDirty says that the turn has failed temporarily. It saves only changes of its own, because the error of a
 	// turn with an effect is stored, and a retry would get it again.
 	staysDirty bool

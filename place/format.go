@@ -33,9 +33,8 @@ type format struct {
 	logs      map[*logType]*storedType
 	dynamic   sync.Map // reflect.Type to *storedType
 
-	warnedLossy atomic.Bool
-	warnedSize  atomic.Int64 // the largest size that was reported
-	gaps        sync.Map     // codec.Gap: those that have been judged harmless, or reported
+	warnedSize atomic.Int64 // the largest size that was reported
+	gaps       sync.Map     // codec.Gap: those that have been judged harmless, or reported
 }
 
 // newFormat checks the types of a declaration that is saved. name is its full name.
@@ -129,12 +128,13 @@ func (f *format) open(state any, wait blocking) (savedState, error) {
 
 // track returns the tracker of a state that a constructor has returned.
 func (f *format) track(s *storedType, state reflect.Value) (*codec.Tracker, error) {
+	tracker := s.typ.New(state, s.rules)
 	if f.d.saving == transactional {
-		return s.typ.New(state, s.rules, nil), nil
+		return tracker, nil
 	}
-	tracker := s.typ.New(state, s.rules, f.reportLossy)
-	tracker.Exact = f.d.saving.gated() // without a turn to fail, a refusal would lose all of the state
-	return tracker, tracker.Unsaved()
+	tracker.Tuples = true
+	tracker.Lazy = f.d.saving.lazy()
+	return tracker, tracker.CheckHidden()
 }
 
 func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
@@ -153,12 +153,6 @@ func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
 	}
 	f.dynamic.Store(t, s)
 	return s, nil
-}
-
-func (f *format) reportLossy(err error) {
-	if !f.warnedLossy.Swap(true) {
-		f.log.Warn("saved state does not read back equal", "name", f.name, "error", err)
-	}
 }
 
 // judgeGaps refuses stored data with which a field would wrongly start empty, in two cases that no check at start can

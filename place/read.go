@@ -225,7 +225,7 @@ func openWithoutHistory(d *declaration, state any) (savedState, error) {
 		return nil, err
 	}
 	restorer, _ := state.(Restorer)
-	return &fieldState{Tracker: t.New(v, rules, nil), restorer: restorer, judge: func([]codec.Gap) error { return nil }}, nil
+	return &fieldState{Tracker: t.New(v, rules), restorer: restorer, judge: func([]codec.Gap) error { return nil }}, nil
 }
 
 // record returns the stored record of a key, unless that has expired.

@@ -217,17 +217,40 @@ func TestAmbiguousChangesOfNamelessElements(t *testing.T) {
 	}
 }
 
-func TestAcknowledgedChangesAreNotRefused(t *testing.T) {
+func TestLazyStateKeepsUnknownFieldsOrRefusesTheTurn(t *testing.T) {
 	d, s := stored(t, &listOf[taxedLine]{List: []taxedLine{{"a", 1, 10}, {"b", 1, 20}}}), &listOf[line]{}
 	tr := d.open(t, s)
-	var reported error
-	tr.lossy = func(err error) { reported = err }
+	tr.Lazy = true
+	equal(t, tr.Begin(), nil)
+	equal(t, tr.NeedsAccept(), true)
+	s.List = append(s.List, line{"c", 5})
+	equal(t, tr.Accept(), nil)
 	s.List[0].Name = "x"
-	to := unlimited
-	to.Acknowledged = true
-	d.save(t, tr, to)
-	equal(t, errors.Is(reported, ErrAmbiguous), true)
-	equal(t, read[listOf[taxedLine]](t, d).List, []taxedLine{{"x", 1, 0}, {"b", 1, 20}})
+	equal(t, errors.Is(tr.Accept(), ErrAmbiguous), true)
+	equal(t, tr.Reject(), nil)
+	c, changed, err := tr.Capture(unlimited, false)
+	equal(t, err, nil)
+	equal(t, changed, true)
+	d.apply(c)
+	equal(t, read[listOf[taxedLine]](t, d).List, []taxedLine{{"a", 1, 10}, {"b", 1, 20}, {"c", 5, 0}})
+	equal(t, tr.Changed(), false)
+}
+
+func TestLazyStateChecksOnlyItsOpenParts(t *testing.T) {
+	lazy := func(s any) *Tracker {
+		tr := new(disk).open(t, s)
+		tr.Lazy = true
+		equal(t, tr.Begin(), nil)
+		return tr
+	}
+	equal(t, lazy(&listOf[line]{}).NeedsAccept(), false)
+	equal(t, lazy(&struct{ ByTime map[float64]int }{}).NeedsAccept(), true)
+	tr := lazy(&struct {
+		Lines []line
+		Inner struct{ Note any }
+	}{Lines: make([]line, 1000)})
+	equal(t, tr.Accept(), nil)
+	equal(t, tr.accepted.parts, []byte{majorArray | 1, itemNull})
 }
 
 // TestTurnsKeepUnknownFieldsOrAreRefused applies the same steps to an old build's list and to a model that has all

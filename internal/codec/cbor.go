@@ -26,7 +26,7 @@ const (
 
 // Items, and first bytes of floats.
 const (
-	itemAbsent    = 0xe0 // a field that is not saved: it keeps the constructor's value
+	itemAbsent    = 0xe0 // a field that an earlier release has not saved: it keeps the constructor's value
 	itemFalse     = 0xf4
 	itemTrue      = 0xf5
 	itemNull      = 0xf6

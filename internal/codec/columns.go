@@ -31,7 +31,7 @@ func Columns(v reflect.Value, times bool, limit int) []Column {
 		return nil
 	}
 	p, err := planOf(v.Type())
-	s := splitter{encoder: encoder{omitZero: true, omitTimes: !times, compactJSON: true, lossy: func(error) {}}, limit: limit}
+	s := splitter{encoder: encoder{omitZero: true, omitTimes: !times, compactJSON: true, lossy: true}, limit: limit}
 	s.columns = make([]Column, 1, 4)
 	if err != nil || !s.split(0, p, addressable(v)) {
 		return nil
@@ -186,7 +186,7 @@ func EarlierContents(v reflect.Value, times bool, limit int) (list [][]byte) {
 	}
 	v = addressable(v)
 	content := func(a *ancestor) []byte {
-		e := encoder{omitZero: true, omitTimes: !times, lossy: func(error) {}, ancestor: a}
+		e := encoder{omitZero: true, omitTimes: !times, lossy: true, ancestor: a}
 		_ = e.value(p, v) // a partial result matches nothing
 		return e.buf
 	}

@@ -20,10 +20,9 @@ type decoder struct {
 	inKey bool
 	audit *differences // nil unless it reads a message
 
-	missing bool     // the input lacked a field
-	drops   bool     // it had one that is dropped
-	gaps    []Gap    // without duplicates
-	hidden  []*field // the hidden fields that the input had
+	missing bool  // the input lacked a field
+	drops   bool  // it had one that is dropped
+	gaps    []Gap // without duplicates
 }
 
 // Gap is a struct in stored data that has the unknown field Stored, and lacks Field.
@@ -295,9 +294,6 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 			return nil, errDamaged
 		}
 		found[next] = true
-		if f.hidden && d.peek() != itemAbsent {
-			d.hidden = append(d.hidden, f)
-		}
 		next++
 		below, err := d.field(p, f, f.in(v))
 		if err != nil {

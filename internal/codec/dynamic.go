@@ -92,14 +92,13 @@ func (e *encoder) dynamic(iface *plan, v reflect.Value) error {
 		p, err = dynamicPlan(t)
 	}
 	if err != nil {
-		if e.lossy == nil || iface.typ.NumMethod() > 0 {
+		if !e.lossy || iface.typ.NumMethod() > 0 {
 			return err
 		}
 		term, termErr := marshalTerm(v.Addr())
 		if termErr != nil {
 			return err
 		}
-		e.lossy(err)
 		e.buf = appendBytes(appendTag(e.buf, tagTerm), term)
 		return nil
 	}

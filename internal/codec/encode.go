@@ -30,9 +30,9 @@ type encoder struct {
 	limit int // of buf, or 0: see limit.go
 	depth int
 	path  map[visit]bool // references being encoded, below cycleDepth
-	// lossy, if set, is told of a value in an any that is stored as its Erlang term. Otherwise that is an error.
-	lossy  func(error)
-	absent []*field // see Tracker
+	// lossy writes a value in an any that is not registered as its Erlang term. Otherwise that is an error. It is for
+	// digests, and for data that was stored as terms.
+	lossy bool
 	// omitZero writes structs as an indefinite map without the fields that are zero. It cannot be decoded.
 	omitZero, omitTimes bool
 	tables              int // placeholders written
@@ -112,9 +112,7 @@ func (e *encoder) structure(p *plan, v reflect.Value) error {
 	}
 	for _, f := range p.fields {
 		e.buf = append(e.buf, f.key...)
-		if f.hidden && slices.Contains(e.absent, f) {
-			e.buf = append(e.buf, itemAbsent)
-		} else if err := e.value(f.plan, f.in(v)); err != nil {
+		if err := e.value(f.plan, f.in(v)); err != nil {
 			return at("."+f.goPath, err)
 		}
 	}
@@ -272,7 +270,7 @@ func (e *encoder) mapping(p *plan, v reflect.Value) error {
 	slices.SortFunc(spans, func(a, b span) int { return bytes.Compare(keyOf(a), keyOf(b)) })
 	e.buf = e.buf[:start]
 	for i, s := range spans {
-		if i > 0 && e.lossy == nil && bytes.Equal(keyOf(s), keyOf(spans[i-1])) {
+		if i > 0 && !e.lossy && bytes.Equal(keyOf(s), keyOf(spans[i-1])) {
 			return fmt.Errorf("two of its keys would be equal when they are read back: use strings or numbers in place of %v", p.key.typ)
 		}
 		e.buf = append(e.buf, unsorted[s.key:s.end]...)

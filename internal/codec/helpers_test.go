@@ -76,7 +76,7 @@ func (d *disk) start(ptr any, dropped []string, earlier ...Schema) (*Tracker, er
 	if err != nil {
 		return nil, err
 	}
-	tr := typ.New(reflect.ValueOf(ptr), rules, nil)
+	tr := typ.New(reflect.ValueOf(ptr), rules)
 	if d.data != nil {
 		data, err := Expand(d.data, d.rows)
 		if err == nil {

@@ -59,7 +59,7 @@ func typeOfState(t testing.TB, ptr reflect.Value) *Type {
 // encodingOf returns the encoding of a state, followed by the elements of its tables.
 func encodingOf(t *testing.T, ptr reflect.Value) []byte {
 	t.Helper()
-	tr := typeOfState(t, ptr).New(ptr, nil, nil)
+	tr := typeOfState(t, ptr).New(ptr, nil)
 	b, err := tr.encode()
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +204,7 @@ func TestImportWritesAllRows(t *testing.T) {
 	if err := typ.FromJSON([]byte(`{"A":{"1":"a","2":""},"B":{"3":"c"}}`), ptr); err != nil {
 		t.Fatal(err)
 	}
-	tr, d := typ.New(ptr, nil, nil), &disk{}
+	tr, d := typ.New(ptr, nil), &disk{}
 	if err := tr.Begin(); err != nil {
 		t.Fatal(err)
 	}

@@ -135,17 +135,15 @@ func TestStateThatFittedAsTuplesStillFits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, warnings := &verbose{make([]pairLine, 1000)}, 0
-	tr := typ.New(reflect.ValueOf(s), nil, func(error) { warnings++ })
+	s := &verbose{make([]pairLine, 1000)}
+	tr := typ.New(reflect.ValueOf(s), nil)
+	tr.Tuples = true
 	if err := tr.Begin(); err != nil {
 		t.Fatal(err)
 	}
 	d := &disk{}
 	d.save(t, tr, Target{Limit: len(writeReleased(t, s).data)})
 	equal(t, read[verbose](t, d), *s)
-	if warnings != 0 {
-		t.Errorf("%d warnings, although the state reads back equal", warnings)
-	}
 }
 
 func TestTuplesAreNoExcuseToLoseFields(t *testing.T) {
@@ -157,7 +155,8 @@ func TestTuplesAreNoExcuseToLoseFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := typ.New(reflect.ValueOf(s), nil, func(error) {})
+	tr := typ.New(reflect.ValueOf(s), nil)
+	tr.Tuples = true
 	if err := tr.Begin(); err != nil {
 		t.Fatal(err)
 	}
@@ -176,8 +175,8 @@ type (
 	config struct{ VAT int }
 )
 
-// TestEmbeddedDependenciesStayUnsaved has a program of an earlier release, which ignored embedded unexported structs.
-func TestEmbeddedDependenciesStayUnsaved(t *testing.T) {
+// TestEmbeddedDependenciesAreRefused has a program of an earlier release, which ignored embedded unexported structs.
+func TestEmbeddedDependenciesAreRefused(t *testing.T) {
 	type state struct {
 		output
 		*shared
@@ -188,18 +187,12 @@ func TestEmbeddedDependenciesStayUnsaved(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, common, rates := &disk{}, &shared{}, &config{19}
-	for i := range 2 {
-		s := &state{output{io.Discard}, common, rates, 0}
-		tr := typ.New(reflect.ValueOf(s), nil, func(error) {})
-		if i > 0 {
-			_, err = tr.Load(d.data, nil)
+	s := &state{output{io.Discard}, &shared{}, &config{19}, 0}
+	err = errors.Join(errors.Join(typ.Lossy...), typ.New(reflect.ValueOf(s), nil).CheckHidden())
+	for _, field := range []string{"output.Out", "shared", "config"} {
+		if err == nil || !strings.Contains(err.Error(), "field "+field) {
+			t.Errorf("%s is not refused: %v", field, err)
 		}
-		if err := errors.Join(err, tr.Begin(), tr.RollBack()); err != nil || *s != (state{output{io.Discard}, common, rates, i}) {
-			t.Errorf("%+v, %v", s, err)
-		}
-		s.N++
-		d.save(t, tr, unlimited)
 	}
 }
 

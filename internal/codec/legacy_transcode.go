@@ -298,7 +298,7 @@ func (t *transcoder) declared(m *member, top bool) (n int, err error) {
 // encode writes the entries of m, whose value is v.
 func (t *transcoder) encode(m *member, v reflect.Value) (n int, err error) {
 	if m.field != nil {
-		e := encoder{buf: append(t.buf, m.field.key...), lossy: func(error) {}}
+		e := encoder{buf: append(t.buf, m.field.key...), lossy: true}
 		err = e.value(m.field.plan, v)
 		t.buf = e.buf
 		return 1, err

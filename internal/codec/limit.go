@@ -103,7 +103,7 @@ func (e *encoder) explain(p *plan, v reflect.Value, name string, limit int, reme
 	e.depth = cycleDepth // a value that contains itself may reach the limit first, but needs another remedy
 	largest, size := "", 0
 	for _, f := range p.fields {
-		if f.plan.class == classTable || slices.Contains(e.absent, f) {
+		if f.plan.class == classTable {
 			continue
 		}
 		e.buf = e.buf[:0]

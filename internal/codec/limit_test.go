@@ -95,10 +95,10 @@ func TestLimitIsExact(t *testing.T) {
 
 func TestLimitStopsStateAndRollback(t *testing.T) {
 	for field, v := range bulkyValues(100 * testLimit) {
-		for _, lossy := range []func(error){nil, func(error) {}} {
+		for _, tuples := range []bool{false, true} {
 			var state bulky
 			tr := new(disk).open(t, &state)
-			tr.lossy = lossy
+			tr.Tuples = tuples
 			state = v
 			wantRefused(t, testLimit, func() error {
 				equal(t, tr.Changed(), true)

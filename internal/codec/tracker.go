@@ -18,50 +18,42 @@ type Tracker struct {
 	typ   *Type
 	state reflect.Value
 	rules *Rules
-	lossy func(error) // see encoder
-	// absent has the hidden fields that seem to be dependencies of a program of an earlier release, and are not saved.
-	absent  []*field
-	unsaved error // why
-	// Exact refuses a value that does not read back equal, although lossy is set. Set it before Begin.
-	Exact bool
+	// Tuples lets a state be stored as Erlang terms if only they fit: see legacy. Set it before Begin.
+	Tuples bool
+	// Lazy says that changes are acknowledged before they are captured: see Accept. Set it before Begin.
+	Lazy bool
 
 	// As of Begin or the last capture.
 	known  []byte   // the encoding of the known fields, with placeholders for tables
 	kept   *kept    // parallel to known
 	tables []*Table // parallel to typ.tables; an element may be nil
+
+	accepted acceptance // with Lazy
 }
 
-// New returns a tracker of what ptr points to. If lossy is not nil, a value in an any that is not registered is stored
-// as its Erlang term and reported to lossy.
-func (t *Type) New(ptr reflect.Value, rules *Rules, lossy func(error)) *Tracker {
-	tr := &Tracker{typ: t, state: ptr.Elem(), rules: rules, lossy: lossy}
-	for _, f := range t.plan.fields {
-		if !f.hidden || lossy == nil {
+// New returns a tracker of what ptr points to.
+func (t *Type) New(ptr reflect.Value, rules *Rules) *Tracker {
+	return &Tracker{typ: t, state: ptr.Elem(), rules: rules}
+}
+
+// CheckHidden returns an error for each hidden field in which the constructor seems to have put a dependency, as a
+// program of an earlier release could. Call it before Load.
+func (t *Tracker) CheckHidden() (all error) {
+	for _, f := range t.typ.plan.fields {
+		if !f.hidden {
 			continue
 		}
-		v := f.in(tr.state)
+		v := f.in(t.state)
 		err := new(encoder).value(f.plan, v)
 		if err == nil && !f.decl.IsExported() && !v.IsNil() && !isEmpty(f.plan.elem, v.Elem()) {
 			err = errors.New("it is not saved, because the constructor may share it: to save it, embed it by value or " +
 				"name it with a place tag; to confirm, tag it `place:\"-\"`")
 		}
 		if err != nil {
-			tr.absent = append(tr.absent, f)
-			tr.unsaved = errors.Join(tr.unsaved, at("."+f.goPath, err))
+			all = errors.Join(all, at("."+f.goPath, err))
 		}
 	}
-	return tr
-}
-
-// Unsaved returns an error for each field that New has decided not to save.
-func (t *Tracker) Unsaved() error { return t.unsaved }
-
-// inexact returns encoder.lossy.
-func (t *Tracker) inexact() func(error) {
-	if t.Exact {
-		return nil
-	}
-	return t.lossy
+	return all
 }
 
 // Loaded describes stored data.
@@ -83,7 +75,6 @@ func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) 
 	if err != nil {
 		return Loaded{}, err
 	}
-	t.absent = slices.DeleteFunc(t.absent, func(f *field) bool { return slices.Contains(d.hidden, f) }) // once saved, always
 	loaded := Loaded{d.missing, d.drops, d.gaps}
 	if convert == nil {
 		return loaded, nil
@@ -102,7 +93,7 @@ func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) 
 	var c carrier
 	root := c.root()
 	c.pair(node{t.typ.plan, before, t.kept}, node{t.typ.plan, after, nil}, root, stateKey)
-	if err := t.tolerate(c.finish(), true); err != nil {
+	if err := c.finish(); err != nil {
 		return Loaded{}, err
 	}
 	t.kept, loaded.Differs = root.child(stateKey), loaded.Differs || !bytes.Equal(before, after)
@@ -129,7 +120,7 @@ func (t *Tracker) Begin() (err error) {
 	if err != nil {
 		return err
 	}
-	t.kept, err = t.carry(t.known, t.tables, true) // for the elements that Restore has set
+	t.kept, err = t.carry(t.known, t.tables) // for the elements that Restore has set
 	if err != nil {
 		return err
 	}
@@ -141,24 +132,26 @@ func (t *Tracker) Begin() (err error) {
 			table.undo = nil
 		}
 	}
-	return nil
+	return t.resetAccepted()
 }
 
 func (t *Tracker) hasID(id uint64) bool {
 	return slices.ContainsFunc(t.tables, func(table *Table) bool { return table != nil && table.id == id && id != 0 })
 }
 
-func (t *Tracker) slot(i int) **Table {
+func (t *Tracker) slot(i int) **Table { return tableIn(t.partAt(t.typ.tables[i])) }
+
+func (t *Tracker) partAt(path []*field) reflect.Value {
 	v := t.state
-	for _, f := range t.typ.tables[i] {
+	for _, f := range path {
 		v = f.in(v)
 	}
-	return tableIn(v)
+	return v
 }
 
 func (t *Tracker) newEncoder(limit int) encoder {
 	buf := make([]byte, 0, len(t.known)+len(t.known)/8+16)
-	return encoder{buf: buf, limit: limit, lossy: t.inexact(), absent: t.absent}
+	return encoder{buf: buf, limit: limit}
 }
 
 func (t *Tracker) encode() ([]byte, error) {
@@ -207,11 +200,14 @@ func (t *Tracker) RollBack() error {
 		*t.slot(i) = table
 	}
 	var e encoder
-	return t.rollBack(&e, t.typ.plan, t.state, t.known)
+	if err := t.rollBack(&e, t.typ.plan, t.state, t.known); err != nil {
+		return err
+	}
+	return t.resetAccepted()
 }
 
 func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) error {
-	if p.class == classStruct && known[0] != itemAbsent {
+	if p.class == classStruct {
 		r := reader{rest: known}
 		entries, unknown := r.fieldEntries(p)
 		p.clearUnknown(v)
@@ -225,8 +221,8 @@ func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) e
 		}
 		return nil
 	}
-	*e = encoder{buf: e.buf[:0], limit: len(known), lossy: t.lossy} // what is longer has changed
-	if known[0] == itemAbsent || p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
+	*e = encoder{buf: e.buf[:0], limit: len(known)} // what is longer has changed
+	if p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
 		return nil
 	}
 	_, err := new(decoder).decode(p, v, known)

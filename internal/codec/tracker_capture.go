@@ -20,8 +20,6 @@ type Target struct {
 	Limit int
 	// RowSize returns how much of a commit a row takes. It may be nil for a state without tables.
 	RowSize func(Row) int
-	// Acknowledged says that the changes cannot be refused any more. ErrAmbiguous then goes to the tracker's lossy.
-	Acknowledged bool
 }
 
 // Capture is a state as it is stored.
@@ -41,7 +39,7 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 	if err != nil {
 		return c, false, err
 	}
-	k, err := t.carry(known, tables, to.Acknowledged)
+	k, err := t.carry(known, tables)
 	if err != nil {
 		return c, false, err
 	}
@@ -52,6 +50,7 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 			return Capture{}, false, err
 		}
 		t.known, t.kept = known, k
+		t.accepted.uncaptured = false
 	}
 	for i, table := range tables {
 		if !changed && !force && table != t.tables[i] { // both are empty
@@ -62,7 +61,7 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 		}
 	}
 	t.tables = tables
-	return c, changed, nil
+	return c, changed, t.resetAccepted()
 }
 
 // encodeFor stops as soon as it is certain that store would refuse the state.
@@ -72,7 +71,7 @@ func (t *Tracker) encodeFor(to Target) ([]byte, error) {
 	switch {
 	case !errors.Is(err, errLimit):
 		return e.buf, err
-	case t.lossy != nil && len(t.tables) == 0 && !TermExceeds(t.state, to.Limit): // see legacy
+	case t.Tuples && len(t.tables) == 0 && !TermExceeds(t.state, to.Limit): // see legacy
 		return t.encode()
 	}
 	return nil, t.refuse(&e, to)
@@ -90,7 +89,7 @@ func (t *Tracker) Changed() bool {
 }
 
 func (t *Tracker) differs(known []byte) bool {
-	changed := !bytes.Equal(known, t.known)
+	changed := t.accepted.uncaptured || !bytes.Equal(known, t.known)
 	for i, old := range t.tables {
 		now := *t.slot(i)
 		changed = old.settle() || now != old && now.Len()+old.Len() > 0 || changed
@@ -129,7 +128,7 @@ func (t *Table) settle() bool {
 }
 
 // carry returns the unknown fields for known, and adds theirs to the elements that have been set.
-func (t *Tracker) carry(known []byte, tables []*Table, tolerant bool) (*kept, error) {
+func (t *Tracker) carry(known []byte, tables []*Table) (*kept, error) {
 	if t.kept == nil && !slices.ContainsFunc(slices.Concat(tables, t.tables), func(t *Table) bool { return t != nil && t.foreign }) {
 		return nil, nil
 	}
@@ -171,7 +170,7 @@ func (t *Tracker) carry(known []byte, tables []*Table, tolerant bool) (*kept, er
 			set = append(set, element{table, key})
 		}
 	}
-	if err := t.tolerate(c.finish(), tolerant); err != nil {
+	if err := c.finish(); err != nil {
 		return nil, err
 	}
 	for i, e := range set {
@@ -180,15 +179,6 @@ func (t *Tracker) carry(known []byte, tables []*Table, tolerant bool) (*kept, er
 		}
 	}
 	return root.child(stateKey), nil
-}
-
-// tolerate returns the error of a carrier, or reports it to lossy if that is possible and tolerant is set.
-func (t *Tracker) tolerate(err error, tolerant bool) error {
-	if err == nil || !tolerant || t.lossy == nil {
-		return err
-	}
-	t.lossy(err)
-	return nil
 }
 
 // split separates the known and the unknown fields of an element, which may be nil.
@@ -207,7 +197,7 @@ func (t *Tracker) split(p *plan, data []byte) node {
 
 // store completes a capture of data, which has placeholders for tables. It changes the tables only if it succeeds.
 func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Capture, err error) {
-	if len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
+	if len(data) > to.Limit && t.Tuples && len(tables) == 0 {
 		c.Data = t.legacy(k, to)
 		if c.Data != nil {
 			return c, nil
@@ -252,7 +242,7 @@ const idSize = 8
 // in that form may be too large with the names of its fields, and must still be saved.
 func (t *Tracker) legacy(k *kept, to Target) []byte {
 	data := appendLegacy(t.typ.plan, t.state, k)
-	if data == nil || t.lossy == nil || len(data) > to.Limit {
+	if data == nil || len(data) > to.Limit {
 		return nil
 	}
 	return data

@@ -21,6 +21,8 @@ type Type struct {
 	Lossy []error
 	// tables has the path to each place.Map, in the order of encoding.
 	tables [][]*field
+	// open has the parts of a state whose type does not ensure that they can be stored: see Tracker.Accept.
+	open []openPart
 }
 
 var stateTypes, valueTypes readmostly.Map[reflect.Type, *Type]
@@ -40,6 +42,7 @@ func StateType(ptr reflect.Type) (*Type, error) {
 	}
 	t, err := newType(p)
 	if err == nil {
+		t.findOpen(p, nil)
 		stateTypes.Store(ptr, t)
 	}
 	return t, err
@@ -247,7 +250,7 @@ func Content(v reflect.Value, times bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{omitZero: true, omitTimes: !times, lossy: func(error) {}}
+	e := encoder{omitZero: true, omitTimes: !times, lossy: true}
 	err = e.value(p, addressable(v))
 	return e.buf, err
 }
