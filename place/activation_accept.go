@@ -12,7 +12,7 @@ import (
 )
 
 // With SavedEvery and SavedOnMove, a save comes too late to refuse a value that would not read back equal. So the turn
-// that stores one fails, and the fields that can hold one are set back: see codec.Tracker.Accept. As in the other modes,
+// that stores one fails, and the fields that can hold one are set back: see codec.Tracker.Accept. As in other modes,
 // the process crashes if the turn has no caller to tell. It saves first, so that no acknowledged change is lost.
 
 // unaccepted returns the tracker that has yet to accept the changes of the open turn, or nil.

@@ -423,7 +423,7 @@ func TestEachRoundOfAJobIsNewWork(t *testing.T) {
 	}, baskets, job, servicetest.FewShards())
 }
 
-// fillFromCursor posts five equal items, and fails once after the third. Its cursor makes the last two look like repeats.
+// fillFromCursor posts five equal items, and fails once after the third. The last two then look like repeats.
 func fillFromCursor(ctx context.Context, key string, cursor *atomic.Int32, failed *atomic.Bool) error {
 	for ; cursor.Load() < 5; cursor.Add(1) {
 		if cursor.Load() == 3 && !failed.Swap(true) {
