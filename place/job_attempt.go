@@ -59,10 +59,12 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	case !r.prepare(p):
 	case r.isOverdue(&p.Item):
 		r.record(p, jobResult{State: runExpired})
+	case r.offerElsewhere(p, run, started):
+		return
 	case r.t == nil:
 		r.record(p, jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(r.o))})
 	case r.remote():
-		r.offer(p, run, started)
+		r.offer(p, run, r.currentWorkers(), started)
 		return
 	default:
 		if e := r.o.executor.reserve(run.ID, r.t); e != nil {
@@ -128,13 +130,14 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 	})
 }
 
-// offer starts a job on a worker that has capacity.
-func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
+// offer starts a job on a worker that has capacity. It reorders workers.
+func (r *jobRunner) offer(p dueJob, run queue.Run, workers []banyan.Atom, started func()) {
 	c, item := p.c, p.Item
 	if p.Inherited { // it may have killed its last holder, which countCrash has not seen
 		c.Update(p.Parcel, func(i *store.Item) { i.Deaths = max(i.Deaths, 1) })
 	}
-	workers, doubt := r.shuffledWorkers(), p.Doubt
+	rand.Shuffle(len(workers), func(i, j int) { workers[i], workers[j] = workers[j], workers[i] })
+	doubt := p.Doubt
 	var begun bool
 	if len(workers) > 0 {
 		var err error
@@ -145,7 +148,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	}
 	for _, run.Node = range workers {
 		// A job that kills this node leaves no holder to note it afterwards, so here it is noted first.
-		if here := run.Node == c.p.node.Name(); here && (p.Inherited || p.Deaths > 0) &&
+		if here := run.Node == c.p.node.Name(); here && r.t != nil && (p.Inherited || p.Deaths > 0) &&
 			(!r.o.executor.hasCapacity(r.t) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
 			continue
 		}

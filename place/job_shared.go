@@ -124,13 +124,13 @@ func (d *declaration) permitDesk() string {
 // reporter returns the name under which a runner reports to its desk.
 func (r *jobRunner) reporter() string {
 	node := string(r.o.p.node.Name())
-	if r.d.job.shared == "" {
+	if r.d.job.shared == "" && !r.proxy {
 		return node
 	}
 	return node + " " + r.key
 }
 
-// parseReporter reverses reporter. runner is "" unless the limit is shared.
+// parseReporter reverses reporter. runner is "" unless the limit is shared, or the runner is a proxy.
 func parseReporter(name string) (node banyan.Atom, runner string) {
 	before, runner, _ := strings.Cut(name, " ")
 	return banyan.Atom(before), runner

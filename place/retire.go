@@ -32,6 +32,9 @@ import (
 // a build that declares the name again finds its data. If the build has a kind or singleton of the same name, prefix
 // the name with "workflow/", "job/", "cron/", "log/" or "consumer/".
 //
+// A kind, singleton or child that moves between the database and a [Store] does not find its states either. Start
+// rejects that build unless it retires the former place, as "database/cart" or "store/cart".
+//
 // Without Retire, Start rejects a build that lacks a name with stored data and also adds a new one of the same sort,
 // because that looks like a rename, after which the data would not be found. Outside tests, a node without a role
 // likewise rejects a program that has called Cron, and neither passes the result nor retires its name.
@@ -58,6 +61,7 @@ type naming struct {
 	declared map[string]*declaration // by owner; without Banyan's own kinds
 	names    []store.Name            // the others: see retire_names.go
 	retired  []string
+	left     []store.Name      // the homes that it retires, once eachLacked has returned: see eachMoved
 	builds   *placehook.Builds // nil outside tests
 
 	// These are zero for a check without a node.
@@ -65,17 +69,19 @@ type naming struct {
 	roles []string       // sorted
 	own   store.Declared // zero unless the node has started with these roles before
 	// members are the nodes that have not left or died.
-	members []string
+	members    []string
+	otherRoles bool // one of them is no peer
 	// running returns what the other running nodes declare. Its Owners are plain names, as in Placement.
 	running func() []store.Declared
 }
 
 // newNaming returns the naming of a build. node may be nil.
 func newNaming(d *store.DB, node *banyan.Node, placed []Placed) *naming {
-	n := &naming{db: d, declared: map[string]*declaration{}, names: namesIn(placed), retired: retiredIn(placed)}
+	n := &naming{db: d, declared: map[string]*declaration{}, retired: retiredIn(placed)}
 	if node != nil {
 		n.builds = nodelocal.Get[*placehook.Builds](node)
 	}
+	n.names = namesIn(placed, n.builds)
 	n.running = func() []store.Declared { return nil }
 	for _, x := range unbundled(placed) {
 		switch x := x.(type) {
@@ -110,7 +116,7 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 	n := newNaming(p.store, p.node, placed)
 	p.retired = n.retired
 	record = func() error { return nil }
-	stores := slices.ContainsFunc(slices.Collect(maps.Values(n.declared)), savedInDB) || slices.ContainsFunc(unbundled(placed), isJob)
+	stores := len(n.homes()) > 0 || slices.ContainsFunc(unbundled(placed), isJob)
 	if err := n.checkRetired(); err != nil || !stores {
 		return record, err
 	}
@@ -119,6 +125,7 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 	for m := range p.cluster.Members() {
 		if !m.State.Over() {
 			n.members = append(n.members, string(m.Name))
+			n.otherRoles = n.otherRoles || !slices.Equal(slices.Sorted(slices.Values(m.Roles)), n.roles)
 		}
 	}
 	n.running = sync.OnceValue(func() []store.Declared { return p.runningDeclarations(ctx) })
@@ -134,7 +141,8 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 	}
 	owners := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(n.own.Owners), maps.Keys(n.declared)))))
 	names := store.MergeNames(n.own.Names, n.names)
-	if slices.Equal(owners, n.own.Owners) && slices.Equal(names, n.own.Names) { // nothing is new
+	homes := store.MergeNames(n.own.Homes, n.homes())
+	if slices.Equal(owners, n.own.Owners) && slices.Equal(names, n.own.Names) && slices.Equal(homes, n.own.Homes) { // nothing is new
 		return record, nil
 	}
 	var refused error
@@ -144,7 +152,8 @@ func (p *Placer) checkNames(ctx context.Context, placed []Placed) (record func()
 		}
 	})
 	record = func() error {
-		return p.store.RecordDeclared(ctx, store.Declared{Node: n.node, Roles: n.roles, Owners: owners, Names: names})
+		return p.store.RecordDeclared(ctx, store.Declared{Node: n.node, Roles: n.roles, Owners: owners, Names: names,
+			Homes: store.MergeNames(homes, n.left)})
 	}
 	return record, errors.Join(refused, err)
 }
@@ -204,13 +213,17 @@ var errUndeclared = errors.New("it has stored states, but this build does not de
 type lackVisitor func(name string, renamed bool, why error)
 
 // eachLacked visits the names with stored data that the build neither declares nor retires. Unless all is set, it
-// visits none if the build adds nothing.
+// visits none if the build adds or moves nothing.
 func (n *naming) eachLacked(ctx context.Context, all bool, visit lackVisitor) error {
 	known, err := n.db.Owners(ctx)
 	if err != nil {
 		return err
 	}
 	nodes, err := n.db.AllDeclared(ctx)
+	if err != nil {
+		return err
+	}
+	n.left, err = n.eachMoved(ctx, nodes, visit)
 	if err != nil {
 		return err
 	}

@@ -3,17 +3,18 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
-	"testing"
 
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// This file applies the rule of retire.go to the stored names that own no states. It knows only those that a node has
-// recorded, so a name that no build has declared since 116a1a9d is never refused.
+// This file applies the rule of retire.go to the stored names that own no states. It takes them from the stored data,
+// because 116a1a9d recorded none. The records of the nodes tell whether a name is new, and whose it is.
 
 // The values of store.Name.Sort.
 const (
@@ -46,8 +47,8 @@ func (t *jobType) storedName() store.Name {
 	return store.Name{Sort: sortJob, Name: t.d.name}
 }
 
-// namesIn returns the names that a build declares, in no order.
-func namesIn(placed []Placed) (names []store.Name) {
+// namesIn returns the names that a build declares, in no order. builds is not nil if the process has other builds too.
+func namesIn(placed []Placed, builds *placehook.Builds) (names []store.Name) {
 	placed = unbundled(placed)
 	for _, x := range placed {
 		switch x := x.(type) {
@@ -57,7 +58,7 @@ func namesIn(placed []Placed) (names []store.Name) {
 			names = append(names, logNames(x.kind().d, placed)...)
 		}
 	}
-	if testing.Testing() { // a test binary has many programs
+	if builds != nil { // only the arguments tell the builds apart
 		return names
 	}
 	for _, t := range jobTypes.Range { // they run without being passed to Start
@@ -112,29 +113,27 @@ func (n *naming) lacks(name store.Name) bool {
 
 // eachLackedName is eachLacked for the names of this file.
 func (n *naming) eachLackedName(ctx context.Context, all bool, nodes []store.Declared, visit lackVisitor) error {
-	var known []store.Name
+	var recorded []store.Name
 	for _, node := range nodes {
-		known = store.MergeNames(known, node.Names)
+		recorded = store.MergeNames(recorded, node.Names)
 	}
-	for _, name := range known {
+	used, err := n.usedNames(ctx, all, recorded)
+	if err != nil {
+		return err
+	}
+	known := store.MergeNames(recorded, used)
+	for _, name := range used {
+		if !n.lacks(name) {
+			continue
+		}
 		var added []string // in its place
 		for _, other := range n.names {
 			if other.Sort == name.Sort && other.Kind == name.Kind && other.Log == name.Log && !slices.Contains(known, other) {
 				added = append(added, fmt.Sprintf("%q", other.Name))
 			}
 		}
-		if !n.lacks(name) {
-			continue
-		}
 		renamed := len(added) > 0 && !n.describeName(name, known, nodes).belongsToOthers()
-		if !renamed && !all {
-			continue
-		}
-		used, err := n.isUsed(ctx, name)
-		if err != nil {
-			return err
-		}
-		if used {
+		if renamed || all {
 			visit(name.Name, renamed, n.lackedNameError(name, added, renamed))
 		}
 	}
@@ -174,28 +173,91 @@ func (n *naming) describeName(name store.Name, known []store.Name, nodes []store
 			l.peerLacks = true
 		}
 	}
+	// Nothing tells whose name 116a1a9d has stored. Such jobs and schedules wait for a node that declares them.
+	if unrecorded := !l.onPeer && !l.onOther; unrecorded && !l.alike {
+		l.onOther = len(n.roles) > 0 || n.otherRoles
+	}
 	return l
 }
 
-// isUsed reports whether something is stored under a name.
-func (n *naming) isUsed(ctx context.Context, name store.Name) (used bool, err error) {
-	switch name.Sort {
-	case sortWorkflow: // a finished run counts too: it keeps its id from starting again
-		return n.db.HasKeys(ctx, runKind, name.Name+"/", name.Name+string('/'+1))
-	case sortCron:
-		key := deskKey("cron", name.Name)
-		return n.db.HasKeys(ctx, deskKind, key, key+"\x00")
-	case sortLog:
-		return n.db.HasLogEntries(ctx, name.Kind, name.Name)
-	case sortConsumer:
-		return n.db.HasBookmark(ctx, name.Kind, store.Consumer{Log: name.Log, Name: name.Name})
-	case sortJob:
-		if n.node != "" { // a start cannot wait for a scan of the database
-			return n.db.HasJobs(ctx, name.Name)
+// usedNames returns names under which something is stored. Unless all is set, it looks only for those that a name
+// which no node has recorded could replace.
+func (n *naming) usedNames(ctx context.Context, all bool, recorded []store.Name) (used []store.Name, _ error) {
+	var groups []store.Name // with only Sort and Kind
+	for _, name := range n.names {
+		if !slices.Contains(recorded, name) {
+			groups = append(groups, store.Name{Sort: name.Sort, Kind: name.Kind})
 		}
-		err = n.db.AllWork(ctx, func(string, []store.Reminder) {}, func(i store.Item) {
-			used = used || i.To == "" && i.Name == name.Name
-		})
+	}
+	if all {
+		groups = append(groups, store.Name{Sort: sortWorkflow}, store.Name{Sort: sortJob}, store.Name{Sort: sortCron})
+		for owner := range n.declared {
+			if kind, entities := store.SplitOwner(owner); entities {
+				groups = append(groups, store.Name{Sort: sortLog, Kind: kind}, store.Name{Sort: sortConsumer, Kind: kind})
+			}
+		}
+	}
+	for _, group := range store.MergeNames(groups, nil) {
+		names, err := n.usedIn(ctx, group, recorded)
+		if err != nil {
+			return nil, fmt.Errorf("read the stored %s names: %w", group.Sort, err)
+		}
+		used = store.MergeNames(used, names)
+	}
+	return used, nil
+}
+
+// usedIn returns the names of one sort, and for logs and consumers of one kind, under which something is stored.
+func (n *naming) usedIn(ctx context.Context, group store.Name, recorded []store.Name) (used []store.Name, err error) {
+	var names []string
+	switch group.Sort {
+	case sortWorkflow: // a finished run counts too: it keeps its id from starting again
+		names, err = n.db.KeyPrefixes(ctx, runKind)
+	case sortJob:
+		names, err = n.pendingJobTypes(ctx)
+	case sortCron:
+		names, err = n.scheduledCrons(ctx, recorded)
+	case sortLog:
+		names, err = n.db.LogsOf(ctx, group.Kind)
+	case sortConsumer:
+		var consumers []store.Consumer
+		consumers, err = n.db.ConsumersOf(ctx, group.Kind)
+		for _, c := range consumers {
+			used = append(used, store.Name{Sort: sortConsumer, Kind: group.Kind, Log: c.Log, Name: c.Name})
+		}
+	}
+	for _, name := range names {
+		used = append(used, store.Name{Sort: group.Sort, Kind: group.Kind, Name: name})
 	}
 	return used, err
+}
+
+// pendingJobTypes omits the jobs of workflows and schedules, which have names of their own sorts.
+func (n *naming) pendingJobTypes(ctx context.Context) (names []string, err error) {
+	counts := func(i store.Item) bool {
+		return i.To == "" && !strings.HasPrefix(i.Name, workflowPrefix) && !strings.HasPrefix(i.From, cronSender)
+	}
+	if n.node != "" { // a start cannot wait for a scan of the database
+		return n.db.JobTypes(ctx, counts)
+	}
+	err = n.db.AllWork(ctx, func(string, []store.Reminder) {}, func(i store.Item) {
+		if counts(i) && !slices.Contains(names, i.Name) {
+			names = append(names, i.Name)
+		}
+	})
+	return names, err
+}
+
+// scheduledCrons returns the names of the stored schedules. A key has only the beginning of a long name, which stands
+// for it unless the build or a record has the whole.
+func (n *naming) scheduledCrons(ctx context.Context, recorded []store.Name) (names []string, _ error) {
+	whole := map[string]string{}
+	for _, name := range slices.Concat(recorded, n.names) {
+		whole[deskKey("cron", name.Name)] = name.Name
+	}
+	keys, err := n.db.KeysIn(ctx, deskKind, "cron")
+	for _, key := range keys {
+		names = append(names, cmp.Or(whole[key], strings.TrimPrefix(key, deskKey("cron", ""))))
+	}
+	return names, err
 }

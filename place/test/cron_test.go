@@ -4,11 +4,14 @@ package place_test
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -36,20 +39,74 @@ func TestCronThatNoNodeRunsIsAWarning(t *testing.T) {
 	}, log.option(), homeless, declare("dropped"))
 }
 
-func TestCronRetiredInClusterWithRolesIsAWarning(t *testing.T) {
+// withCronOnWorker starts a node that holds all schedules, because it has the role of the kinds, and a worker. Only the
+// worker declares the Cron.
+func withCronOnWorker(t *testing.T, cron place.Placed, onHolder []any, f func(c *servicetest.Cluster, worker int)) {
 	var ran events
-	other := ran.job("other")
-	dropped := place.Cron("dropped", "@every 10s", func(context.Context, time.Time) error { return nil })
-	log := &logText{}
+	base := []any{ran.job("other"), place.Entities("funds", zeroState[fund], place.Role("app"), place.Shards(1))}
 	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
-		c.Pass(15 * time.Second)
-		must(t, c.Update(0, other, place.Retire("dropped")))
-		must(t, c.Update(c.AddWithRoles("worker"), other, place.Retire("dropped")))
-		c.Pass(30 * time.Second)
-		if want := `WARN msg="cron job skipped: this build retires it"`; log.count(want) == 0 {
-			t.Errorf("the log lacks %s:\n%s", want, &log.text)
+		must(t, c.UpdateService(c.AddWithRoles("app"), slices.Concat(base, onHolder)...))
+		worker := c.AddWithRoles("worker")
+		must(t, c.UpdateService(worker, append(base, cron)...))
+		f(c, worker)
+	}, servicetest.FewShards())
+}
+
+func TestCronRunsOnNodeThatDeclaresIt(t *testing.T) {
+	for name, onHolder := range map[string][]any{"omitted": nil, "retired": {place.Retire("report")}} {
+		t.Run(name, func(t *testing.T) {
+			var ran events
+			cron := place.Cron("report", "2,3,5 0 * * *", func(ctx context.Context, at time.Time) error {
+				ran.add(fmt.Sprint(at.Format("15:04 "), banyan.NodeOf(ctx).Name()))
+				return nil
+			})
+			withCronOnWorker(t, cron, onHolder, func(c *servicetest.Cluster, worker int) {
+				passUntilMinute(c, 4)
+				ran.expect(t, "00:02 n2@sim", "00:03 n2@sim")
+				c.Stop(worker)
+				passUntilMinute(c, 6)
+				must(t, c.Restart(worker))
+				passUntilMinute(c, 8)
+				ran.expect(t, "00:02 n2@sim", "00:03 n2@sim", "00:05 n2@sim")
+			})
+		})
+	}
+}
+
+func passUntilMinute(c *servicetest.Cluster, minute time.Duration) {
+	c.Pass(time.Until(time.Now().Truncate(time.Hour).Add(minute * time.Minute)))
+}
+
+func TestCronOfAnotherNodeKeepsItsOptions(t *testing.T) {
+	var attempts, running atomic.Int64
+	cron := place.Cron("report", "2,3 0 * * *", func(context.Context, time.Time) error {
+		attempts.Add(1)
+		if running.Add(1) > 1 {
+			t.Error("two jobs run at once")
 		}
-	}, log.option(), other, dropped)
+		pass(40 * time.Second)
+		running.Add(-1)
+		return errDeclined
+	}, place.MaxAttempts(2), place.Limit(1))
+	withCronOnWorker(t, cron, nil, func(c *servicetest.Cluster, _ int) {
+		passUntilMinute(c, 7)
+		if got := attempts.Load(); got != 4 {
+			t.Errorf("two occurrences have had %d attempts, want 4", got)
+		}
+	})
+}
+
+func TestCronThatAllRolesRetireIsSkipped(t *testing.T) {
+	var ran events
+	cron := place.Cron("report", "2 0 * * *", func(context.Context, time.Time) error { ran.add("report"); return nil })
+	retired := []any{place.Retire("report")}
+	withCronOnWorker(t, cron, retired, func(c *servicetest.Cluster, worker int) {
+		must(t, c.UpdateService(worker, retired...))
+		passUntilMinute(c, 3)
+		must(t, c.UpdateService(worker, cron)) // a rollback would run an occurrence that has waited
+		passUntilMinute(c, 5)
+		ran.expect(t)
+	})
 }
 
 func TestAttemptedCronOccurrenceIsNotReplaced(t *testing.T) {

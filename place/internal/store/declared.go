@@ -21,6 +21,7 @@ type Declared struct {
 	Roles  []string `json:"roles,omitempty"`  // sorted
 	Owners []string `json:"owners,omitempty"` // sorted; see SchemaOwner
 	Names  []Name   `json:"names,omitempty"`  // as MergeNames returns them
+	Homes  []Name   `json:"homes,omitempty"`  // likewise: where the owners have kept their states
 }
 
 // Name is a stored name that owns no states, such as that of a job type.

@@ -4,101 +4,138 @@ package store
 
 import (
 	"context"
+	"math"
 	"slices"
+	"strings"
 
 	"github.com/banyan-go/banyan/db"
 )
 
-// These reads tell whether a Name is in use. They hold no shard.
+// These reads find the names under which something is stored. They hold no shard, and return sorted lists.
 
-// HasKeys reports whether a kind has a stored entity with a key in [from, to).
-func (d *DB) HasKeys(ctx context.Context, kind, from, to string) (bool, error) {
-	return d.hasRows(ctx, kind, func(id shardID) db.Range[rowKey] {
-		return db.Within(id.key(stateKey(from)), id.key(stateKey(to)))
-	})
-}
+// maxSeeks bounds the names that one read finds in a shard, and the items that it reads of a queue.
+const maxSeeks = 1000
 
-// HasLogEntries reports whether an entity of a kind has an entry in a log.
-func (d *DB) HasLogEntries(ctx context.Context, kind, log string) (bool, error) {
-	return d.hasRows(ctx, kind, func(id shardID) db.Range[rowKey] { return id.from(Key{Family: familyFeed + log}) })
-}
-
-// HasBookmark reports whether a consumer has a position in a shard of a kind.
-func (d *DB) HasBookmark(ctx context.Context, kind string, c Consumer) (bool, error) {
-	return d.hasRows(ctx, kind, func(id shardID) db.Range[rowKey] {
-		return db.Within(id.key(c.row()), id.key(c.row().Next()))
-	})
-}
-
-func (d *DB) hasRows(ctx context.Context, kind string, within func(shardID) db.Range[rowKey]) (bool, error) {
-	reads := func(want *wanted, id shardID) { want.rows(within(id)) }
-	return d.inAnyShard(ctx, kind, reads, func(tx *db.Tx, id shardID) (bool, error) {
-		for _, err := range tablesOf(d).shards.All(tx, within(id)) {
-			return err == nil, err
+// KeyPrefixes returns what precedes the first slash in the keys of a kind.
+func (d *DB) KeyPrefixes(ctx context.Context, kind string) ([]string, error) {
+	return d.seekNames(ctx, kind, stateKey(""), Key{Family: familyState + "\x00"}, func(k Key) (string, Key) {
+		prefix, _, found := strings.Cut(k.Name, "/")
+		if !found {
+			return "", k.NextName()
 		}
-		return false, nil
+		return prefix, stateKey(prefix + afterSlash)
 	})
 }
 
-func (d *DB) inAnyShard(ctx context.Context, kind string, reads func(*wanted, shardID),
-	has func(*db.Tx, shardID) (bool, error)) (bool, error) {
-	var row kindRow
-	err := d.view(ctx, func(tx *db.Tx) (err error) {
-		row, err = tablesOf(d).kinds.Get(tx, kind)
-		return err
+// afterSlash is the lowest string after those that begin with a slash.
+const afterSlash = "0"
+
+// KeysIn returns the keys of a kind that begin with a prefix and a slash.
+func (d *DB) KeysIn(ctx context.Context, kind, prefix string) ([]string, error) {
+	return d.seekNames(ctx, kind, stateKey(prefix+"/"), stateKey(prefix+afterSlash), func(k Key) (string, Key) {
+		return k.Name, k.NextName()
 	})
+}
+
+// LogsOf returns the logs in which an entity of a kind has an entry.
+func (d *DB) LogsOf(ctx context.Context, kind string) ([]string, error) {
+	end := Key{Family: strings.TrimSuffix(familyFeed, "/") + afterSlash}
+	return d.seekNames(ctx, kind, Key{Family: familyFeed}, end, func(k Key) (string, Key) {
+		return strings.TrimPrefix(k.Family, familyFeed), Key{Family: k.Family + "\x00", At: math.MinInt64}
+	})
+}
+
+// ConsumersOf returns the consumers that have a position in a shard of a kind.
+func (d *DB) ConsumersOf(ctx context.Context, kind string) (list []Consumer, _ error) {
+	first, end := Key{Family: familyConsumer}, Key{Family: familyConsumer + "\x00"}
+	names, err := d.seekNames(ctx, kind, first, end, func(k Key) (string, Key) { return k.Name + laneMark + k.Sub, k.Next() })
+	for _, name := range names {
+		log, consumer, _ := strings.Cut(name, laneMark)
+		list = append(list, Consumer{log, consumer})
+	}
+	return list, err
+}
+
+// seekNames reads one row of each name in [first, end) of each shard. nameOf returns the name of a row, or "" if it has
+// none, and the lowest key that may have another.
+func (d *DB) seekNames(ctx context.Context, kind string, first, end Key, nameOf func(Key) (string, Key)) ([]string, error) {
+	reads := func(want *wanted, id shardID) { want.rows(db.Within(id.key(first), id.key(end))) }
+	return d.namesInShards(ctx, kind, reads, func(tx *db.Tx, id shardID) (names []string, _ error) {
+		from := first
+		for range maxSeeks {
+			rows, err := d.readRows(tx, db.Within(id.key(from), id.key(end)), pageLimit{1, ScanBytes})
+			if err != nil || len(rows) == 0 {
+				return names, err
+			}
+			name, next := nameOf(rows[0].Key)
+			if name != "" {
+				names = append(names, name)
+			}
+			from = next
+		}
+		return names, nil
+	})
+}
+
+func (d *DB) namesInShards(ctx context.Context, kind string, reads func(*wanted, shardID),
+	names func(*db.Tx, shardID) ([]string, error)) ([]string, error) {
+	row, err := d.kindRow(ctx, kind)
 	if err != nil || !row.InDB {
-		return false, err
+		return nil, err
 	}
 	s := &Space{d: d, name: kind, shards: row.Shards}
-	found, err := readShards(ctx, s, reads, func(tx *db.Tx, p Part) (bool, error) { return has(tx, s.partID(p)) })
-	return slices.Contains(found, true), err
+	found, err := readShards(ctx, s, reads, func(tx *db.Tx, p Part) ([]string, error) { return names(tx, s.partID(p)) })
+	return sortedSet(slices.Concat(found...)), err
 }
 
-// jobSample is how many items HasJobs reads of each family of a shard.
-const jobSample = 1000
+func sortedSet(names []string) []string {
+	slices.Sort(names)
+	return slices.Compact(names)
+}
 
 var jobFamilies = []string{familyOutbox, familyBacklog}
 
-// HasJobs reports whether one of Owners has a pending job of a type among the first items of its shards.
-func (d *DB) HasJobs(ctx context.Context, job string) (found bool, _ error) {
+// JobTypes returns the types of the jobs that count, among the first items of the shards of all Owners.
+func (d *DB) JobTypes(ctx context.Context, counts func(Item) bool) (all []string, _ error) {
 	reads := func(want *wanted, id shardID) {
 		for _, family := range jobFamilies {
 			want.rows(id.from(Key{Family: family}))
 		}
 	}
-	has := func(tx *db.Tx, id shardID) (bool, error) { return d.shardHasJobs(tx, id, job) }
+	types := func(tx *db.Tx, id shardID) ([]string, error) { return d.jobTypesOf(tx, id, counts) }
 	owners, err := d.Owners(ctx)
-	for i := 0; i < len(owners) && !found && err == nil; i++ {
-		name, entities := SplitOwner(owners[i])
-		if entities {
-			found, err = d.inAnyShard(ctx, name, reads, has)
-			continue
+	for i := 0; i < len(owners) && err == nil; i++ {
+		var found []string
+		if name, entities := SplitOwner(owners[i]); entities {
+			found, err = d.namesInShards(ctx, name, reads, types)
+		} else {
+			err = d.view(ctx, func(tx *db.Tx) (err error) {
+				found, err = types(tx, processShard(name))
+				return err
+			})
 		}
-		err = d.view(ctx, func(tx *db.Tx) (err error) {
-			found, err = has(tx, processShard(name))
-			return err
-		})
+		all = append(all, found...)
 	}
-	return found, err
+	return sortedSet(all), err
 }
 
-func (d *DB) shardHasJobs(tx *db.Tx, id shardID, job string) (bool, error) {
+func (d *DB) jobTypesOf(tx *db.Tx, id shardID, counts func(Item) bool) (names []string, _ error) {
 	for _, family := range jobFamilies {
 		read := 0
 		for row, err := range tablesOf(d).shards.All(tx, id.from(Key{Family: family})) {
 			if err != nil {
-				return false, err
+				return nil, err
 			}
 			q, err := decodeItem(Row{Key: Key{Name: row.Key.Name}, Value: row.Value})
-			if err == nil && q.Item.To == "" && q.Item.Name == job { // the holder reports a damaged item
-				return true, nil
+			// The holder reports a damaged item.
+			if err == nil && counts(q.Item) && !slices.Contains(names, q.Item.Name) {
+				names = append(names, q.Item.Name)
 			}
 			read++
-			if read == jobSample {
+			if read == maxSeeks {
 				break
 			}
 		}
 	}
-	return false, nil
+	return names, nil
 }

@@ -26,13 +26,32 @@ func (d *DB) RecordedKinds(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-// HasEntities reports whether a kind has a stored entity. It reads at most one of each shard.
-func (d *DB) HasEntities(ctx context.Context, kind string) (bool, error) {
-	var row kindRow
-	err := d.view(ctx, func(tx *db.Tx) (err error) {
+// kindRow returns the zero row for a kind that no build has declared.
+func (d *DB) kindRow(ctx context.Context, kind string) (row kindRow, err error) {
+	err = d.view(ctx, func(tx *db.Tx) (err error) {
 		row, err = tablesOf(d).kinds.Get(tx, kind)
 		return err
 	})
+	return row, err
+}
+
+// WasSavedElsewhere reports whether one of Owners is a kind that builds have saved, but never in the database.
+func (d *DB) WasSavedElsewhere(ctx context.Context, owner string) (bool, error) {
+	name, entities := SplitOwner(owner)
+	if !entities {
+		return false, nil
+	}
+	schemas, err := d.Schemas(ctx, SchemaKey{owner, "state"}) // first: a start writes them after the row of the kind
+	if err != nil || len(schemas) == 0 {
+		return false, err
+	}
+	row, err := d.kindRow(ctx, name)
+	return row.Shards != 0 && !row.InDB, err
+}
+
+// HasEntities reports whether a kind has a stored entity. It reads at most one of each shard.
+func (d *DB) HasEntities(ctx context.Context, kind string) (bool, error) {
+	row, err := d.kindRow(ctx, kind)
 	if err != nil || !row.InDB {
 		return false, err
 	}
