@@ -121,8 +121,8 @@ func (o *office) borrowCron(name string) (*jobType, error) {
 		"to service.Main, or remove its schedule: banyan entity delete %q", name, deskKind+"/"+deskKey("cron", name))}
 }
 
-// isCronOfAbsentNodes reports whether a node has declared a Cron, and none with the same roles is running. This node may
-// then have retired it only because it belongs to those.
+// isCronOfAbsentNodes reports whether a node has declared a Cron, and none with the same roles is running. This node
+// may then have retired it only because it belongs to those.
 func (o *office) isCronOfAbsentNodes(name string, s cronSurvey) (bool, error) {
 	ctx, cancel := context.WithTimeout(o.life, store.Timeout)
 	defer cancel()
@@ -142,7 +142,7 @@ func (r *jobRunner) offerElsewhere(p dueJob, run queue.Run, started func()) bool
 	if len(s.Workers) == 0 {
 		return false
 	}
-	if proxy := r.o.proxyRunner(r.name, s.Terms); proxy != r {
+	if proxy := proxyRunner(r.o, r.name, s.Terms); proxy != r {
 		proxy.requeue(p, 0)
 		p.c.Work(-1)
 		return true
@@ -152,7 +152,7 @@ func (r *jobRunner) offerElsewhere(p dueJob, run queue.Run, started func()) bool
 }
 
 // proxyRunner returns the runner that applies the terms of another node. Those of a runner never change.
-func (o *office) proxyRunner(name string, terms cronTerms) *jobRunner {
+func proxyRunner(o *office, name string, terms cronTerms) *jobRunner {
 	r := newRunner(o, name, terms.declaration(name))
 	r.key = fmt.Sprintf("%s %x", name, digestOf(fmt.Sprint(terms)))
 	r.proxy = true

@@ -34,7 +34,7 @@ func (b *Builds) Hides(job string) bool {
 	return b.HidesAll || declared && b.Separate.Load()
 }
 
-// SoleProgram, if a test has set it for a node, makes place.Start check the calls of place.Cron as it does in production.
+// SoleProgram, if a test has set it for a node, makes place.Start check the calls of place.Cron as in production.
 type SoleProgram bool
 
 // StepObserver, if a test has set it for a node, learns what the functions of workflows do there.
