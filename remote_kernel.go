@@ -30,6 +30,7 @@ func newKernel(_ context.Context, self *Self) (*kernel, error) {
 		RegisterCast[loadQuery]("%load_query")
 		RegisterCast[loadReply]("%load_reply")
 		RegisterCall[pollTrace]("%poll_trace")
+		RegisterCall[waitersQuery]("%waiters")
 	})
 	return &kernel{self.Node()}, nil
 }

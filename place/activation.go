@@ -67,7 +67,7 @@ type activation struct {
 	started bool // it has reached running
 	asked   bool // stop was called
 
-	awaitsDefaults bool // its constructor waits in a read: see beginDefaults
+	awaitedBy []banyan.PID // starting: processes that wait for that; see read_defaults_cycle.go
 
 	// These two are set before the start, and do not change.
 	purpose  purpose
@@ -231,6 +231,7 @@ func (a *activation) Ready(state any) error {
 	err, left := a.reason, a.left
 	if err == nil {
 		a.phase, a.started, a.left = running, true, nil
+		a.awaitedBy = nil
 		a.after(0, nil)
 		if a.kind != nil {
 			a.kind.figures.starts.Add(1)

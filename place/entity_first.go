@@ -116,7 +116,7 @@ func (w *waker) Wake(name banyan.Atom, c turn.HeldCall) {
 		c.Return()
 	})
 	s.do(func() {
-		pid, err := s.wake(wakeForProcess{Key: key, Visit: true, Query: query}, deadline, func() pidReply { return v })
+		pid, err := s.wake(wakeForProcess{Key: key, Visit: true, Query: query}, banyan.PID{}, deadline, func() pidReply { return v })
 		if err != nil {
 			_ = v.Fail(err) // it cannot fail
 		} else if !pid.IsZero() {

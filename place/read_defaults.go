@@ -21,7 +21,7 @@ import (
 // build, whose calls do not see the fields that it does not know.
 //
 // The constructor may need the process that reads. If it waits for this very read, the reader gets the record as it is:
-// see defaultsQuery.isAwaitedBy. If it needs a later turn, the read fails after handlerWait, and its retry succeeds.
+// see read_defaults_cycle.go. If it needs a later turn, the read fails after handlerWait, and its retry succeeds.
 
 func init() { banyan.RegisterCall[defaultsQuery]("") } // it may get fields
 
@@ -34,8 +34,8 @@ const (
 	handlerWait = 2 * time.Second
 )
 
-var errHandlerWaited = Temporary(fmt.Errorf("the constructor has not returned within %v, and may be waiting for this process: %w",
-	handlerWait, banyan.ErrTimeout))
+var errHandlerWaited = Temporary(fmt.Errorf("the constructor has not returned within %v, and may be waiting for this process "+
+	"(if it is, let it make its call with its own context, not on another goroutine): %w", handlerWait, banyan.ErrTimeout))
 
 // isBuiltIn reports whether the kind is one of Banyan's, whose constructors set no saved field. l may be nil.
 func (l *localKind) isBuiltIn() bool {
@@ -106,7 +106,7 @@ func (l *localKind) peekAll(ctx context.Context, keys []string) (list, former []
 func (l *localKind) requestOwnDefaults(ctx context.Context, key string) error {
 	ctx, reader, done := beginDefaults(ctx)
 	defer done()
-	return l.requestDefaults(ctx, defaultsQuery{key, reader})
+	return l.requestDefaults(ctx, key, reader)
 }
 
 // requestAllDefaults calls requestDefaults for all keys, and returns one of the errors.
@@ -116,7 +116,7 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 	var work sync.WaitGroup
 	var first sync.Once
 	slots := l.defaultsSlots
-	if reader.InConstructor { // which may be running in one of the slots
+	if len(reader) > 0 { // a constructor in one of the slots may be waiting for it
 		slots = make(chan struct{}, defaultsWorkers)
 	}
 	for _, key := range keys {
@@ -128,7 +128,7 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 		}
 		work.Go(func() {
 			defer func() { <-slots }()
-			if err := l.requestDefaults(ctx, defaultsQuery{key, reader}); err != nil {
+			if err := l.requestDefaults(ctx, key, reader); err != nil {
 				first.Do(func() { failure = fmt.Errorf("key %q: %w", key, err) })
 			}
 		})
@@ -138,13 +138,21 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 }
 
 // requestDefaults takes a context from beginDefaults.
-func (l *localKind) requestDefaults(ctx context.Context, m defaultsQuery) error {
+func (l *localKind) requestDefaults(ctx context.Context, key string, reader readerChain) error {
 	// A call with the context of a handler would be an effect of its turn, and release its casts.
-	own, stop := context.WithCancel(l.p.office.context)
-	defer stop()
-	defer context.AfterFunc(ctx, stop)()
-	_, err := callShard(own, l.shardOf(m.Key), m, banyan.Timeout(defaultStartTimeout+leaveTime))
+	own, stop := context.WithCancelCause(l.p.office.context)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	defer stop(nil)
+	defer context.AfterFunc(ctx, func() { stop(nil) })()
+	if len(reader) > 0 {
+		probes.Go(func() { stop(l.awaitCycle(own, key, reader)) })
+	}
+	m := defaultsQuery{Key: key, Chain: reader}
+	_, err := callShard(own, l.shardOf(key), m, banyan.Timeout(defaultStartTimeout+leaveTime))
 	switch {
+	case context.Cause(own) == errConstructorWaits:
+		return nil
 	case err == nil, errors.Is(err, banyan.ErrNotUnderstood): // the holder has an earlier release
 		return nil
 	case ctx.Err() != nil:
@@ -155,61 +163,42 @@ func (l *localKind) requestDefaults(ctx context.Context, m defaultsQuery) error 
 
 // defaultsQuery asks a shard to commit the defaults that the record of a key lacks.
 type defaultsQuery struct {
-	Key    string
-	Reader defaultsReader
-}
-
-// defaultsReader describes the turn that reads. It is zero outside of one.
-type defaultsReader struct {
-	InConstructor bool
-	Caller        banyan.PID `etf:",omitempty"` // of the call that it handles
+	Key   string
+	Chain readerChain
+	Probe bool // only report whether the key's constructor is in Chain
 }
 
 // beginDefaults is called on the goroutine of a reader before it waits, and done afterwards. Unlike the context of a
 // process, wait is valid on any goroutine.
-func beginDefaults(ctx context.Context) (wait context.Context, _ defaultsReader, done func()) {
+func beginDefaults(ctx context.Context) (wait context.Context, _ readerChain, done func()) {
 	self, _ := ctx.(*banyan.Self)
 	inTurn, _ := hooks.AsSelf(ctx)
 	a, _ := hooks.Sender(inTurn).(*activation)
 	if a != nil {
 		self = a.self
 	}
-	if self != nil && (a == nil || !a.inConstructor()) {
-		wait, done = context.WithTimeoutCause(ctx, handlerWait, errHandlerWaited)
-		return wait, defaultsReader{Caller: self.Caller()}, done
+	switch {
+	case self == nil:
+		wait, done = context.WithCancel(ctx)
+		return wait, nil, done
+	case a != nil && a.inConstructor():
+		wait, done = context.WithCancel(ctx)
+		return wait, append(readerChain{a.pid}, a.StartAwaitedBy()...), done
 	}
-	wait, cancel := context.WithCancel(ctx)
-	if a == nil {
-		return wait, defaultsReader{}, cancel
-	}
-	a.setAwaitsDefaults(true)
-	return wait, defaultsReader{InConstructor: true}, func() {
-		cancel()
-		a.setAwaitsDefaults(false)
-	}
-}
-
-func (a *activation) setAwaitsDefaults(on bool) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.awaitsDefaults = on
-}
-
-// isAwaitedBy reports whether a has called the reader, or whether both are constructors that wait for defaults, perhaps
-// for each other's.
-func (m defaultsQuery) isAwaitedBy(a *activation) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return m.Reader.InConstructor && a.awaitsDefaults || !a.pid.IsZero() && a.pid == m.Reader.Caller
+	wait, done = context.WithTimeoutCause(ctx, handlerWait, errHandlerWaited)
+	return wait, handlerChain(self, a), done
 }
 
 func (defaultsQuery) Idempotent() bool { return true }
 
-func (m defaultsQuery) Call(s *shard, _ *banyan.Self) (bool, error) {
-	if e := s.entities[m.Key]; e != nil && e.a != nil && m.isAwaitedBy(e.a) {
+func (m defaultsQuery) Call(s *shard, _ *banyan.Self) (constructorWaits bool, _ error) {
+	if e := s.entities[m.Key]; e != nil && e.a != nil && m.Chain.hasConstructor(e.a) {
+		return true, nil
+	}
+	if m.Probe {
 		return false, nil
 	}
-	return false, s.queueDeletion(m.Key, deletion{purpose: forDefaults, retries: true})
+	return false, s.queueDeletion(m.Key, deletion{purpose: forDefaults, retries: true, from: m.Chain.reader()})
 }
 
 // answerDefaults answers all defaultsQuery that wait. Otherwise readers could keep callers from starting the entity.

@@ -93,7 +93,8 @@ func (g *agenda) done() bool {
 // waiter is a caller that needs the entity's process.
 type waiter struct {
 	reply    pidReply
-	deadline time.Time // zero if it has none
+	deadline time.Time  // zero if it has none
+	from     banyan.PID // zero unless a process waits in the call
 	wakeForProcess
 }
 
@@ -148,11 +149,11 @@ func (m wakeEntity) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 
 func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 	deadline, _ := self.Deadline()
-	return s.wake(m, deadline, func() pidReply { return banyan.Defer[banyan.PID](self) })
+	return s.wake(m, self.Caller(), deadline, func() pidReply { return banyan.Defer[banyan.PID](self) })
 }
 
 // wake returns the process of a key, or calls later and answers when there is one.
-func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply) (banyan.PID, error) {
+func (s *shard) wake(m wakeForProcess, from banyan.PID, deadline time.Time, later func() pidReply) (banyan.PID, error) {
 	e, err := s.requested(m.Key)
 	if err != nil {
 		return banyan.PID{}, err
@@ -171,8 +172,9 @@ func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 { // it must not overtake callers that wait
 		return pid, nil
 	}
-	if w := (waiter{later(), deadline, m}); !s.lendStandIn(e, w) {
+	if w := (waiter{later(), deadline, from, m}); !s.lendStandIn(e, w) {
 		e.waiting = append(e.waiting, w)
+		e.noteWaiter(from)
 		s.advance(e)
 	}
 	return banyan.PID{}, nil
@@ -393,6 +395,7 @@ func (s *shard) start(e *entity, why purpose) {
 	e.a = a
 	e.ready = false
 	e.began = time.Now()
+	e.noteWaiters()
 	e.todo().retries = nil
 	s.charge(e, 0)
 	s.live++

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -224,6 +225,99 @@ func TestDefaultsOfConstructorsThatCallTheReader(t *testing.T) {
 			t.Errorf("the retry got %+v", seen)
 		}
 	}, before, lobbies)
+}
+
+// The constructor of a purse calls the first of several desks, each desk calls the next, and the last one peeks at the
+// purse. The desks alternate between the nodes.
+func TestDefaultsOfConstructorsThatWaitForTheReader(t *testing.T) {
+	type desk struct{ Visits int }
+	banyan.RegisterCall[handle[desk]]("%handle")
+	for _, shape := range []struct {
+		name               string
+		desks              int
+		inConstructors     bool // the desks call and peek while they start
+		beginsWithLastDesk bool // so the cycle closes after the read has begun
+	}{
+		{name: "two handlers", desks: 2},
+		{name: "five handlers", desks: 5},
+		{name: "one constructor", desks: 1, inConstructors: true},
+		{name: "three constructors", desks: 3, inConstructors: true},
+		{name: "the reader starts first", desks: 3, inConstructors: true, beginsWithLastDesk: true},
+	} {
+		t.Run(shape.name, func(t *testing.T) {
+			before, after := build[purseV1](), newPurses()
+			var desks *place.Kind[*desk]
+			var visit func(ctx context.Context, number int) error
+			work := func(self *banyan.Self) error {
+				number, _ := strconv.Atoi(place.Key(self))
+				if number < shape.desks {
+					return visit(self, number+1)
+				}
+				s, _, err := after.Peek(self, "ann")
+				if err == nil && s.Cents != 5 {
+					t.Errorf("the last desk has read %+v", s)
+				}
+				return err
+			}
+			visit = func(ctx context.Context, number int) error {
+				return turnOf(ctx, desks.Of(strconv.Itoa(number)), func(_ *desk, self *banyan.Self) error {
+					if shape.inConstructors {
+						return nil
+					}
+					return work(self)
+				})
+			}
+			desks = place.Entities("desk", func(_ context.Context, self *banyan.Self) (*desk, error) {
+				if shape.inConstructors {
+					return &desk{}, work(self)
+				}
+				return &desk{}, nil
+			}, place.Shards(8))
+			after.during = func(self *banyan.Self) error { return visit(self, 1) }
+			servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+				storePurses(t, c, before, "ann")
+				update(t, c, 0, after.Kind, desks)
+				update(t, c, 1, after.Kind, desks)
+				for number := 1; number <= shape.desks; number++ {
+					c.Move(desks, strconv.Itoa(number), number%2)
+				}
+				if shape.beginsWithLastDesk {
+					must(t, visit(c.On(0), shape.desks))
+				}
+				got := after.called(t, c.On(0), "ann")
+				if got.Cents != 5 || got.Serial == 0 || got != after.peeked(t, c.On(1), "ann") {
+					t.Errorf("a call sees %+v, and Peek %+v", got, after.peeked(t, c.On(1), "ann"))
+				}
+			}, before, desks)
+		})
+	}
+}
+
+// A constructor that waits for something else does not make a reader miss the defaults.
+func TestConstructorSeesDefaultsOfOneThatReadsAnother(t *testing.T) {
+	before, after := build[purseV1](), newPurses()
+	next := map[string]string{"ann": "bob", "bob": "cy"}
+	after.during = func(self *banyan.Self) error {
+		key, reads := next[place.Key(self)]
+		if !reads {
+			time.Sleep(time.Second) //lint:sleep a slow constructor, in simulated time
+			return nil
+		}
+		s, _, err := after.Peek(self, key)
+		if err == nil && s.Serial == 0 {
+			t.Errorf("%s has read %+v", place.Key(self), s)
+		}
+		return err
+	}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		storePurses(t, c, before, "ann", "bob", "cy")
+		update(t, c, 0, after.Kind)
+		var first sync.WaitGroup
+		first.Go(func() { after.called(t, c.On(0), "bob") })
+		c.Pass(500 * time.Millisecond)
+		after.called(t, c.On(0), "ann")
+		first.Wait()
+	}, before)
 }
 
 func TestPageSeesDefaults(t *testing.T) {

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// A first read waits for the key's constructor. If that constructor waits for the reader, the defaults cannot exist
+// before the read returns. So a reader tells the shard which processes wait for it: its caller, the callers of an entity
+// that it is starting, theirs, and so on. Its query names the nearest ones. The rest may be on other nodes, or begin to
+// wait later, so it searches for them while it waits.
+
+const (
+	firstCycleProbe = 20 * time.Millisecond
+	lastCycleProbe  = 320 * time.Millisecond
+	maxAwaitedBy    = 128
+)
+
+var errConstructorWaits = errors.New("the constructor waits for this read")
+
+// readerChain is the process that reads, followed by processes that wait for it. It is empty outside of a process.
+type readerChain []banyan.PID
+
+// handlerChain returns the chain of a running handler. a is nil unless the process is placed.
+func handlerChain(self *banyan.Self, a *activation) readerChain {
+	var chain readerChain
+	if a != nil {
+		chain = readerChain{a.pid} // Self.PID would count as exposing it
+	} else {
+		chain = readerChain{self.PID()}
+	}
+	if caller := self.Caller(); !caller.IsZero() {
+		chain = append(chain, caller)
+	}
+	return chain
+}
+
+func (c readerChain) reader() banyan.PID {
+	if len(c) == 0 {
+		return banyan.PID{}
+	}
+	return c[0]
+}
+
+func (c readerChain) hasConstructor(a *activation) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return !a.started && slices.Contains(c, a.pid)
+}
+
+// awaitCycle returns errConstructorWaits as soon as the constructor of key waits for the reader, or nil when ctx is done.
+func (l *localKind) awaitCycle(ctx context.Context, key string, reader readerChain) error {
+	for probes := 1; ; probes++ {
+		select {
+		case <-time.After(backoff(probes, firstCycleProbe, lastCycleProbe)):
+		case <-ctx.Done():
+			return nil
+		}
+		probe := defaultsQuery{Key: key, Chain: hooks.Waiters(ctx, reader), Probe: true}
+		if waits, _ := callShard(ctx, l.shardOf(key), probe); waits { // the read itself reports a failure
+			return errConstructorWaits
+		}
+	}
+}
+
+// StartAwaitedBy returns the processes that wait for the constructor.
+func (a *activation) StartAwaitedBy() []banyan.PID {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone(a.awaitedBy)
+}
+
+// noteWaiter records that a process waits for the entity's start. pid may be zero.
+func (e *entity) noteWaiter(pid banyan.PID) {
+	if pid.IsZero() || e.a == nil {
+		return
+	}
+	e.a.mu.Lock()
+	defer e.a.mu.Unlock()
+	if !e.a.started && len(e.a.awaitedBy) < maxAwaitedBy {
+		e.a.awaitedBy = append(e.a.awaitedBy, pid)
+	}
+}
+
+// noteWaiters calls noteWaiter for all that wait when an activation begins.
+func (e *entity) noteWaiters() {
+	for _, w := range e.waiting {
+		e.noteWaiter(w.from)
+	}
+	for _, d := range e.todo().deletions {
+		e.noteWaiter(d.from)
+	}
+}
