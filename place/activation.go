@@ -67,7 +67,7 @@ type activation struct {
 	started bool // it has reached running
 	asked   bool // stop was called
 
-	awaitedBy []banyan.PID // starting: processes that wait for that; see read_defaults_cycle.go
+	awaitedBy []startWaiter // starting: processes that wait for that; see read_defaults_cycle.go
 
 	// These two are set before the start, and do not change.
 	purpose  purpose

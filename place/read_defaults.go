@@ -115,13 +115,16 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 	defer done()
 	var work sync.WaitGroup
 	var first sync.Once
-	slots := l.defaultsSlots
-	if len(reader) > 0 { // a constructor in one of the slots may be waiting for it
-		slots = make(chan struct{}, defaultsWorkers)
+	var spare chan struct{}
+	if len(reader.chain) > 0 { // the constructors in all slots may be waiting for it
+		spare = make(chan struct{}, 1)
 	}
 	for _, key := range keys {
+		slots := l.defaultsSlots
 		select {
 		case slots <- struct{}{}:
+		case spare <- struct{}{}:
+			slots = spare
 		case <-ctx.Done():
 			work.Wait()
 			return context.Cause(ctx)
@@ -138,17 +141,20 @@ func (l *localKind) requestAllDefaults(ctx context.Context, keys []string) (fail
 }
 
 // requestDefaults takes a context from beginDefaults.
-func (l *localKind) requestDefaults(ctx context.Context, key string, reader readerChain) error {
+func (l *localKind) requestDefaults(ctx context.Context, key string, reader defaultsReader) error {
 	// A call with the context of a handler would be an effect of its turn, and release its casts.
 	own, stop := context.WithCancelCause(l.p.office.context)
 	var probes sync.WaitGroup
 	defer probes.Wait()
 	defer stop(nil)
 	defer context.AfterFunc(ctx, func() { stop(nil) })()
-	if len(reader) > 0 {
-		probes.Go(func() { stop(l.awaitCycle(own, key, reader)) })
+	m := defaultsQuery{Key: key, Chain: reader.chain}
+	if len(reader.chain) > 0 {
+		probes.Go(func() { stop(l.awaitCycle(own, key, reader.chain)) })
 	}
-	m := defaultsQuery{Key: key, Chain: reader}
+	if !reader.deadline.IsZero() {
+		m.Timeout = max(time.Until(reader.deadline), 1)
+	}
 	_, err := callShard(own, l.shardOf(key), m, banyan.Timeout(defaultStartTimeout+leaveTime))
 	switch {
 	case context.Cause(own) == errConstructorWaits:
@@ -163,14 +169,21 @@ func (l *localKind) requestDefaults(ctx context.Context, key string, reader read
 
 // defaultsQuery asks a shard to commit the defaults that the record of a key lacks.
 type defaultsQuery struct {
-	Key   string
-	Chain readerChain
-	Probe bool // only report whether the key's constructor is in Chain
+	Key     string
+	Chain   readerChain
+	Timeout time.Duration // after which the reader no longer waits, or 0
+	Probe   bool          // only report whether the key's constructor is in Chain
+}
+
+// defaultsReader describes the process that reads. It is zero outside of one.
+type defaultsReader struct {
+	chain    readerChain
+	deadline time.Time // zero if it has none
 }
 
 // beginDefaults is called on the goroutine of a reader before it waits, and done afterwards. Unlike the context of a
 // process, wait is valid on any goroutine.
-func beginDefaults(ctx context.Context) (wait context.Context, _ readerChain, done func()) {
+func beginDefaults(ctx context.Context) (wait context.Context, reader defaultsReader, done func()) {
 	self, _ := ctx.(*banyan.Self)
 	inTurn, _ := hooks.AsSelf(ctx)
 	a, _ := hooks.Sender(inTurn).(*activation)
@@ -180,13 +193,16 @@ func beginDefaults(ctx context.Context) (wait context.Context, _ readerChain, do
 	switch {
 	case self == nil:
 		wait, done = context.WithCancel(ctx)
-		return wait, nil, done
+		return wait, defaultsReader{}, done
 	case a != nil && a.inConstructor():
 		wait, done = context.WithCancel(ctx)
-		return wait, append(readerChain{a.pid}, a.StartAwaitedBy()...), done
+		reader.chain = append(readerChain{a.pid}, a.StartAwaitedBy()...)
+	default:
+		wait, done = context.WithTimeoutCause(ctx, handlerWait, errHandlerWaited)
+		reader.chain = handlerChain(self, a)
 	}
-	wait, done = context.WithTimeoutCause(ctx, handlerWait, errHandlerWaited)
-	return wait, handlerChain(self, a), done
+	reader.deadline, _ = wait.Deadline()
+	return wait, reader, done
 }
 
 func (defaultsQuery) Idempotent() bool { return true }
@@ -198,7 +214,7 @@ func (m defaultsQuery) Call(s *shard, _ *banyan.Self) (constructorWaits bool, _ 
 	if m.Probe {
 		return false, nil
 	}
-	return false, s.queueDeletion(m.Key, deletion{purpose: forDefaults, retries: true, from: m.Chain.reader()})
+	return false, s.queueDeletion(m.Key, deletion{purpose: forDefaults, retries: true, from: m.waiter()})
 }
 
 // answerDefaults answers all defaultsQuery that wait. Otherwise readers could keep callers from starting the entity.

@@ -12,9 +12,9 @@ import (
 )
 
 // A first read waits for the key's constructor. If that constructor waits for the reader, the defaults cannot exist
-// before the read returns. So a reader tells the shard which processes wait for it: its caller, the callers of an entity
-// that it is starting, theirs, and so on. Its query names the nearest ones. The rest may be on other nodes, or begin to
-// wait later, so it searches for them while it waits.
+// before the read returns. So a reader tells the shard which processes wait for it: its caller, the callers of an
+// entity that it is starting, theirs, and so on. Its query names the nearest ones. The rest may be on other nodes, or
+// begin to wait later, so it searches for them while it waits.
 
 const (
 	firstCycleProbe = 20 * time.Millisecond
@@ -41,12 +41,23 @@ func handlerChain(self *banyan.Self, a *activation) readerChain {
 	return chain
 }
 
-func (c readerChain) reader() banyan.PID {
-	if len(c) == 0 {
-		return banyan.PID{}
-	}
-	return c[0]
+// startWaiter is a process that waits for the start of an entity, or zero.
+type startWaiter struct {
+	pid      banyan.PID
+	deadline time.Time // zero if it has none
 }
+
+func (m defaultsQuery) waiter() (w startWaiter) {
+	if len(m.Chain) > 0 {
+		w.pid = m.Chain[0]
+	}
+	if m.Timeout > 0 {
+		w.deadline = time.Now().Add(m.Timeout)
+	}
+	return w
+}
+
+func (w startWaiter) hasGivenUp() bool { return !w.deadline.IsZero() && !time.Now().Before(w.deadline) }
 
 func (c readerChain) hasConstructor(a *activation) bool {
 	a.mu.Lock()
@@ -54,7 +65,7 @@ func (c readerChain) hasConstructor(a *activation) bool {
 	return !a.started && slices.Contains(c, a.pid)
 }
 
-// awaitCycle returns errConstructorWaits as soon as the constructor of key waits for the reader, or nil when ctx is done.
+// awaitCycle returns errConstructorWaits once the constructor of key waits for the reader, or nil when ctx is done.
 func (l *localKind) awaitCycle(ctx context.Context, key string, reader readerChain) error {
 	for probes := 1; ; probes++ {
 		select {
@@ -70,28 +81,32 @@ func (l *localKind) awaitCycle(ctx context.Context, key string, reader readerCha
 }
 
 // StartAwaitedBy returns the processes that wait for the constructor.
-func (a *activation) StartAwaitedBy() []banyan.PID {
+func (a *activation) StartAwaitedBy() (pids []banyan.PID) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Clone(a.awaitedBy)
+	a.awaitedBy = slices.DeleteFunc(a.awaitedBy, startWaiter.hasGivenUp)
+	for _, w := range a.awaitedBy {
+		pids = append(pids, w.pid)
+	}
+	return pids
 }
 
-// noteWaiter records that a process waits for the entity's start. pid may be zero.
-func (e *entity) noteWaiter(pid banyan.PID) {
-	if pid.IsZero() || e.a == nil {
+// noteWaiter records that a process waits for the entity's start.
+func (e *entity) noteWaiter(w startWaiter) {
+	if w.pid.IsZero() || e.a == nil {
 		return
 	}
 	e.a.mu.Lock()
 	defer e.a.mu.Unlock()
 	if !e.a.started && len(e.a.awaitedBy) < maxAwaitedBy {
-		e.a.awaitedBy = append(e.a.awaitedBy, pid)
+		e.a.awaitedBy = append(e.a.awaitedBy, w)
 	}
 }
 
 // noteWaiters calls noteWaiter for all that wait when an activation begins.
 func (e *entity) noteWaiters() {
 	for _, w := range e.waiting {
-		e.noteWaiter(w.from)
+		e.noteWaiter(startWaiter{w.from, w.deadline})
 	}
 	for _, d := range e.todo().deletions {
 		e.noteWaiter(d.from)

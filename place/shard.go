@@ -174,7 +174,7 @@ func (s *shard) wake(m wakeForProcess, from banyan.PID, deadline time.Time, late
 	}
 	if w := (waiter{later(), deadline, from, m}); !s.lendStandIn(e, w) {
 		e.waiting = append(e.waiting, w)
-		e.noteWaiter(from)
+		e.noteWaiter(startWaiter{from, deadline})
 		s.advance(e)
 	}
 	return banyan.PID{}, nil

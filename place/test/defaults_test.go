@@ -320,6 +320,44 @@ func TestConstructorSeesDefaultsOfOneThatReadsAnother(t *testing.T) {
 	}, before)
 }
 
+// Ann's constructor gives up on Bob, whose constructor then reads her.
+func TestConstructorSeesDefaultsOfOneThatHasGivenUp(t *testing.T) {
+	for _, how := range []string{"call", "peek"} {
+		t.Run(how, func(t *testing.T) {
+			before, after := build[purseV1](), newPurses()
+			var read atomic.Int64
+			after.during = func(self *banyan.Self) error {
+				if place.Key(self) == "bob" {
+					time.Sleep(time.Second) //lint:sleep a slow constructor, in simulated time
+					s, _, err := after.Peek(self, "ann")
+					if err == nil {
+						read.Store(int64(s.Serial))
+					}
+					return err
+				}
+				brief, cancel := context.WithTimeout(self, 300*time.Millisecond)
+				defer cancel()
+				if how == "call" {
+					_ = turnOf(brief, after.Of("bob"), func(*purseV2, *banyan.Self) error { return nil })
+				} else {
+					_, _, _ = after.Peek(brief, "bob")
+				}
+				time.Sleep(2 * time.Second) //lint:sleep likewise
+				return nil
+			}
+			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+				storePurses(t, c, before, "ann", "bob")
+				update(t, c, 0, after.Kind)
+				ann := after.called(t, c.On(0), "ann")
+				c.Pass(time.Second)
+				if read.Load() != int64(ann.Serial) {
+					t.Errorf("bob has read the serial %d of %+v", read.Load(), ann)
+				}
+			}, before)
+		})
+	}
+}
+
 func TestPageSeesDefaults(t *testing.T) {
 	before := build[purseV1](place.IndexBy("sum", place.Asc(func(s *purseV1) int { return s.Cents })))
 	bySum := place.IndexBy("sum", place.Asc(func(s *purseV2) int { return s.Cents + s.Serial }))
