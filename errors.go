@@ -180,7 +180,7 @@ type RemoteError struct {
 func (e *RemoteError) Error() string { return e.Text }
 
 // Is reports whether the original error has matched target. An unregistered target matches by its type, text and
-// fields. A text never matches a sentinel of Banyan, or one that it acts on, such as io.EOF.
+// fields. A text alone never matches a sentinel of Banyan, or one that it acts on, such as io.EOF.
 func (e *RemoteError) Is(target error) bool { return typereg.MatchError(e.class, target) }
 
 type shutdownError struct{ reason error }
@@ -244,6 +244,7 @@ func (e *NestedError) As(target any) bool {
 // could be taken for the runtime's word on that call, else err itself. The runtime does so with each answer; it is for packages
 // that carry answers in their own way.
 func Nested(err error) error {
+	err = finite(err)
 	switch e := err.(type) {
 	case nil, *NestedError:
 		return err

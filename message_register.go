@@ -228,14 +228,14 @@ var builtin = []codedError{
 }
 
 // ErrorCode finds the code of a registered error. exact: err is the registered one itself, without more text. An error whose own
-// methods panic has none.
+// methods panic, or that wraps itself, has none.
 func ErrorCode(err error) (code string, exact, ok bool) {
 	for _, c := range builtin {
 		if err == c.err {
 			return c.code, true, true
 		}
 	}
-	if guard.Call(func() { code, exact, ok = codeOf(err, registeredErrors()) }) != nil {
+	if guard.Call(func() { code, exact, ok = codeOf(finite(err), registeredErrors()) }) != nil {
 		return "", false, false
 	}
 	return code, exact, ok

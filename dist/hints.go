@@ -80,9 +80,7 @@ func (r *receiver) reason(t any) error {
 		return termReason(t)
 	}
 	class, _ := wrapper[1].([]byte)
-	reason := termReason(wrapper[2])
-	errclass.SetLeaves(reason, class)
-	return reason
+	return errclass.SetLeaves(termReason(wrapper[2]), class)
 }
 
 // hintClass adds the class of the error that is written next.
@@ -104,7 +102,7 @@ func (r *receiver) classified(err error, at int) error {
 		if _, remote := errclass.Get(err); remote {
 			errclass.Set(err, class)
 		} else {
-			errclass.SetLeaves(err, class)
+			err = errclass.SetLeaves(err, class)
 		}
 	}
 	return err

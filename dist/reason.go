@@ -8,6 +8,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/typereg"
@@ -97,6 +98,7 @@ func reasonTerm(err error) (t any) {
 	if a, ok := basic(err); ok {
 		return a
 	}
+	err = friend.Of[banyan.Node]().FiniteError(err)
 	if p := guard.Call(func() { t = reasonTermAt(err, maxNested) }); p != nil {
 		return goError(err)
 	}

@@ -129,7 +129,7 @@ func (d *Decoder) withLeaves(at int, err error) error {
 		return err
 	}
 	if class, ok := d.hints.Take(at, hint.ErrorClass); ok {
-		errorForm().SetLeaves(err, class)
+		return errorForm().SetLeaves(err, class)
 	}
 	return err
 }

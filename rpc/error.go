@@ -106,7 +106,7 @@ func (e *Error) Unwrap() error {
 	// The function began, whatever a call of its own came to.
 	reason := dist.TermReason(e.Reason)
 	errclass.Set(reason, classIn(e.Stack))
-	errclass.SetLeaves(reason, e.leaves)
+	reason = errclass.SetLeaves(reason, e.leaves)
 	if errors.Is(reason, ErrSystemLimit) || errors.Is(reason, ErrNoServer) {
 		return nil
 	}

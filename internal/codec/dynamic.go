@@ -87,6 +87,10 @@ func naturalType(first byte) reflect.Type {
 func (e *encoder) dynamic(iface *plan, v reflect.Value) error {
 	t := v.Elem().Type()
 	name, err := appendType(appendLen(appendTag(make([]byte, 0, 64), tagTyped), majorArray, 2), t, 0)
+	if errors.Is(err, ErrUnregistered) && iface.typ.NumMethod() == 0 && t.Implements(reflect.TypeFor[error]()) {
+		err = fmt.Errorf("it holds an error of type %v, which %w: declare it as error instead of any, "+
+			"or call banyan.RegisterType if the type is your own", t, ErrUnregistered)
+	}
 	var p *plan
 	if err == nil {
 		p, err = dynamicPlan(t)

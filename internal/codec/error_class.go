@@ -31,7 +31,7 @@ func restoreLeaves(ptr reflect.Value, content []byte) {
 	err, isError := ptr.Interface().(*error)
 	form, _ := typereg.Errors()
 	if isError && *err != nil && form.SetLeaves != nil {
-		form.SetLeaves(*err, classIn(content))
+		*err = form.SetLeaves(*err, classIn(content))
 	}
 }
 

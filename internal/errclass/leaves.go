@@ -23,14 +23,15 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/sentinel"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // The term of an error has its text and at most one code. The other sentinels in its chain, its leaves, follow the
 // verdict in its class, so that errors.Is still finds them. Each is a kind, a length as a varint, and a name.
 //
-// The sentinels that Banyan classifies by are registered, standard or reserved. No text or digest stands for any of
-// these.
+// The sentinels that Banyan classifies by are registered, standard, named or reserved. No text or digest stands for any
+// of these.
 
 // The kinds of leaves are stored. A reader skips those that it does not know.
 const (
@@ -38,6 +39,7 @@ const (
 	kindStandard = 's' // the text of one of standard, which the error has matched
 	kindCode     = 'c' // the code of a registered error
 	kindDigest   = 'd' // see digestOf
+	kindName     = 'n' // the name of a sentinel of Banyan: see package sentinel
 )
 
 const (
@@ -125,7 +127,8 @@ func withLeaves(class []byte, err, omitted error) []byte {
 	if exact { // it decodes as itself
 		return class
 	}
-	coded, _ := banyan.ErrorByCode(code)
+	var coded error
+	_ = guard.Call(func() { coded = codedInTerm(err) }) // a method of err may panic
 	found := leavesOf(err, coded)
 	if p := panicIn(err); p != nil {
 		found = leavesOfPanic(err, p)
@@ -143,6 +146,25 @@ func withLeaves(class []byte, err, omitted error) []byte {
 		class = unclassified(code).Encode()
 	}
 	return leaves.after(class)
+}
+
+// codedInTerm returns the error whose code is in the term of err, or nil. Of an error with a ProcessError, the term has
+// only that. The term of a panic has no code.
+func codedInTerm(err error) error {
+	for {
+		died, ok := errors.AsType[*banyan.ProcessError](err)
+		if !ok {
+			break
+		}
+		err = died.Reason
+	}
+	_, panicked := errors.AsType[*banyan.PanicError](err)
+	if _, nested := errors.AsType[*banyan.NestedError](err); panicked && !nested {
+		return nil
+	}
+	code, _, _ := banyan.ErrorCode(err)
+	coded, _ := banyan.ErrorByCode(code)
+	return coded
 }
 
 // standsFor reports whether a leaf is one of standard, or a code of the runtime that matches it.
@@ -220,6 +242,8 @@ func (l *Leaves) addOwn(err, coded error) {
 	}
 	if code, registered := friend.Of[banyan.Node]().OwnErrorCode(err); registered && !isRuntimeCode(code) {
 		l.add(kindCode, code)
+	} else if name := sentinel.NameOf(err); name != "" {
+		l.add(kindName, name)
 	} else if matchesByText(err) {
 		l.add(kindText, err.Error())
 	}
@@ -245,7 +269,7 @@ func matchesByText(err error) bool {
 	}
 	_, isReserved := slices.BinarySearch(reserved, err.Error())
 	_, registered := friend.Of[banyan.Node]().OwnErrorCode(err)
-	return !isReserved && !registered
+	return !isReserved && !registered && sentinel.NameOf(err) == ""
 }
 
 // matches reports whether target is among the leaves of a class.
@@ -266,6 +290,8 @@ func (l Leaves) match(target error) bool {
 		case kindCode:
 			registered, ok := banyan.ErrorByCode(name)
 			found = ok && !isRuntimeCode(name) && errors.Is(registered, target)
+		case kindName:
+			found = name != "" && sentinel.NameOf(target) == name
 		case kindDigest:
 			if !digested {
 				digest, digested = digestOf(target), true
@@ -328,22 +354,32 @@ func OfReason(err error) []byte {
 	return class
 }
 
-// SetLeaves attaches the leaves of a class, without its verdict, to a reason that has just been decoded. They go to
-// the innermost reason of a shutdown or of a process that has died.
-func SetLeaves(reason error, class []byte) {
+// SetLeaves returns a reason that has just been decoded, with the leaves of a class but without its verdict.
+func SetLeaves(reason error, class []byte) error {
 	leaves, _ := split(string(class))
 	if leaves == "" {
-		return
+		return reason
 	}
-	for {
-		if inner, ok := banyan.ShutdownReason(reason); ok {
-			reason = inner
-		} else if died, ok := reason.(*banyan.ProcessError); ok {
-			reason = died.Reason
-		} else {
-			verdict, _ := Get(reason)
-			Set(reason, leaves.after([]byte(cmp.Or(verdict, noVerdict))))
-			return
+	reason, _ = leaves.attach(reason)
+	return reason
+}
+
+// attach gives the leaves to the innermost reason of a shutdown or of a process that has died. A sentinel such as
+// ErrKilled cannot hold them, and must remain itself, so they then wrap its ProcessError.
+func (l Leaves) attach(reason error) (_ error, attached bool) {
+	if inner, ok := banyan.ShutdownReason(reason); ok {
+		inner, attached = l.attach(inner)
+		return banyan.Shutdown(inner), attached
+	}
+	if died, ok := reason.(*banyan.ProcessError); ok {
+		died.Reason, attached = l.attach(died.Reason)
+		if !attached {
+			return Also(died, l), true
 		}
+		return died, true
 	}
+	verdict, remote := Get(reason)
+	Set(reason, l.after([]byte(cmp.Or(verdict, noVerdict))))
+	_, panicked := reason.(*banyan.PanicError)
+	return reason, remote || panicked
 }

@@ -95,3 +95,39 @@ func TestStoredLeaves(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredNames(t *testing.T) {
+	class := OfReason(banyan.ErrTooManyProcesses)
+	sample, err := os.ReadFile("testdata/names.hex")
+	if got := hex.EncodeToString(class); err != nil || got != strings.TrimSpace(string(sample)) {
+		t.Errorf("the stored form differs from the sample (%v). It is now %s", err, got)
+	}
+	if !matches(string(class), banyan.ErrTooManyProcesses) || matches(string(class), errors.New("too many processes")) {
+		t.Error("the sample does not match exactly its sentinel")
+	}
+}
+
+func TestVerdictsOfBanyanAreNotLeaves(t *testing.T) {
+	for _, verdict := range []error{banyan.ErrLinkFull, banyan.ErrKill, banyan.ErrNotDelivered, banyan.ErrTimeout} {
+		if errors.Is(received(errors.Join(errFirst, verdict)), verdict) {
+			t.Errorf("a leaf says %q", verdict)
+		}
+	}
+}
+
+func TestLeavesBesideAProcessError(t *testing.T) {
+	killed := func() error { return &banyan.ProcessError{Reason: banyan.ErrKilled} }
+	got := SetLeaves(banyan.Shutdown(killed()), OfReason(banyan.Shutdown(errors.Join(errFunds, errFirst, killed()))))
+	died, ok := errors.AsType[*banyan.ProcessError](got)
+	if !ok || died.Reason != banyan.ErrKilled || banyan.Abnormal(got) {
+		t.Errorf("the reason has become %#v", got)
+	}
+	if !errors.Is(got, errFunds) || !errors.Is(got, errFirst) {
+		t.Error("a sentinel is lost")
+	}
+	for _, reason := range []error{nil, banyan.ErrKill, banyan.ErrKilled, banyan.ErrTimeout, errFirst} {
+		if class := OfReason(&banyan.ProcessError{Reason: reason}); class != nil {
+			t.Errorf("a ProcessError with the reason %v would arrive wrapped: %q", reason, class)
+		}
+	}
+}

@@ -26,14 +26,21 @@ const reservedHeader = `// SPDX-License-Identifier: Apache-2.0
 
 package errclass
 
-// reserved has the sorted texts of the sentinels of Banyan that are not registered. At run time, only its text tells
-// such a sentinel from one of the program.
+// reserved has the sorted texts of the sentinels of Banyan that have neither a code nor a name. At run time, only its
+// text tells such a sentinel from one of the program.
 var reserved = []string{
 `
 
 // TestReservedTexts fails if an error of a program could match a sentinel of Banyan.
 func TestReservedTexts(t *testing.T) {
-	texts := unregisteredSentinels(t, "../..", "bench", "cmd", "examples", "test", "proof")
+	texts := map[string]bool{}
+	for _, s := range sentinelsByDirectory(t) {
+		for variable, text := range s.texts {
+			if !s.registered[variable] && s.storedName(variable) == "" {
+				texts[text] = true
+			}
+		}
+	}
 
 	source := reservedHeader
 	for _, text := range slices.Sorted(maps.Keys(texts)) {
@@ -51,11 +58,15 @@ func TestReservedTexts(t *testing.T) {
 
 // sentinels describes the variables of one package, by name.
 type sentinels struct {
+	path       string // within the module, or "banyan" for its root
 	texts      map[string]string
+	exported   map[string]bool
 	registered map[string]bool
 }
 
-func unregisteredSentinels(t *testing.T, root string, skip ...string) (texts map[string]bool) {
+func sentinelsByDirectory(t *testing.T) map[string]sentinels {
+	const root = "../.."
+	skip := []string{"bench", "cmd", "examples", "test", "proof"}
 	packages := map[string]sentinels{}
 	err := filepath.WalkDir(root+"/", func(path string, d fs.DirEntry, err error) error {
 		switch {
@@ -76,7 +87,11 @@ func unregisteredSentinels(t *testing.T, root string, skip ...string) (texts map
 		}
 		dir := filepath.Dir(path)
 		if packages[dir].texts == nil {
-			packages[dir] = sentinels{map[string]string{}, map[string]bool{}}
+			within, isBelow := strings.CutPrefix(filepath.ToSlash(dir), root+"/")
+			if !isBelow {
+				within = "banyan"
+			}
+			packages[dir] = sentinels{within, map[string]string{}, map[string]bool{}, map[string]bool{}}
 		}
 		packages[dir].read(file)
 		return nil
@@ -84,15 +99,7 @@ func unregisteredSentinels(t *testing.T, root string, skip ...string) (texts map
 	if err != nil {
 		t.Fatal(err)
 	}
-	texts = map[string]bool{}
-	for _, s := range packages {
-		for name, text := range s.texts {
-			if !s.registered[name] {
-				texts[text] = true
-			}
-		}
-	}
-	return texts
+	return packages
 }
 
 func (s sentinels) read(file *ast.File) {
@@ -114,6 +121,10 @@ func (s sentinels) read(file *ast.File) {
 func (s sentinels) readVariables(spec *ast.ValueSpec) {
 	for i, value := range spec.Values {
 		name := spec.Names[i].Name
+		// A second name for an error of the root package travels as the first does.
+		if strings.HasPrefix(name, "Err") && !strings.HasPrefix(nameOf(value), "banyan.") {
+			s.exported[name] = true
+		}
 		switch v := value.(type) {
 		case *ast.CompositeLit:
 			if name == "builtin" { // the codes of the root package

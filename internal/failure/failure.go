@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -113,9 +114,6 @@ func Wrapped(err error) []error {
 	return nil
 }
 
-// maxDepth bounds the chain of an error, which is endless if the error wraps itself.
-const maxDepth = 10_000
-
 var errProbe = errors.New("no error matches this one")
 
 // Usable returns an error of the program, or a PanicError in its place if errors.Is would panic or never return. The
@@ -124,21 +122,11 @@ func Usable(err error) error {
 	if err == nil {
 		return nil
 	}
-	usable := false
-	_ = guard.Call(func() {
-		if endsWithin(err, maxDepth) {
-			_ = errors.Is(err, errProbe) // it calls each method Is
-			usable = true
-		}
-	})
-	if usable {
-		return err
+	err = friend.Of[banyan.Node]().FiniteError(err)
+	if guard.Call(func() { _ = errors.Is(err, errProbe) }) != nil { // it calls each Unwrap and Is
+		return &banyan.PanicError{Value: fmt.Sprintf("invalid error of type %T: it has a nil pointer", err)}
 	}
-	return &banyan.PanicError{Value: fmt.Sprintf("invalid error of type %T: it has a nil pointer, or wraps itself", err)}
-}
-
-func endsWithin(err error, depth int) bool {
-	return depth > 0 && !slices.ContainsFunc(Wrapped(err), func(cause error) bool { return !endsWithin(cause, depth-1) })
+	return err
 }
 
 // ErrOffline is registry.ErrOffline. Stored work that gets it waits.

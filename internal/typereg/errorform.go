@@ -12,7 +12,7 @@ type ErrorForm struct {
 	// Leaves encodes the sentinels that the term of an error does not name, or returns nil. SetLeaves is its inverse.
 	// Both may be nil.
 	Leaves    func(error) []byte
-	SetLeaves func(error, []byte)
+	SetLeaves func(error, []byte) error
 }
 
 var errorForm atomic.Pointer[ErrorForm]

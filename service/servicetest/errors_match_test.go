@@ -13,14 +13,19 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/global"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/statem"
+	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/workflow"
 )
 
@@ -53,6 +58,8 @@ var (
 	errNoSuchFile = &fs.PathError{Op: "open", Path: "plan", Err: syscall.ENOENT}
 )
 
+var somePID = banyan.PID{Node: "gone@host", ID: 1, Creation: 1}
+
 // sentinels are the targets of errors.Is.
 var sentinels = []error{
 	errNoSeat, errNoRoom, errNoSuite, errNoPlan, errNoAisle, fmt.Errorf("aisle: %w", errNoRoom),
@@ -63,18 +70,23 @@ var sentinels = []error{
 	syscall.ENOENT, syscall.EACCES, syscall.ENOSPC, syscall.ECONNREFUSED, errNoSuchFile,
 	fs.ErrNotExist, fs.ErrPermission, io.EOF, fmt.Errorf("read: %w", io.EOF), fmt.Errorf("read: %w", errOwnEOF),
 	csv.ErrFieldCount, place.Permanent(errNoPlan), fmt.Errorf("guest: %w", place.ErrNoEntity), place.ErrNoEntity,
+	supervisor.ErrNotFound, statem.ErrTooManyPostponed, db.ErrTooLarge,
+	global.ErrTaken, db.ErrNameTaken, errors.New("the name is taken"), // these have the same text
 }
 
 // failures are what a callee returns.
 var failures = slices.Concat(sentinels, []error{
 	fmt.Errorf("book: %w", errGone),
 	fmt.Errorf("book: %v", errGone),
+	fmt.Errorf("book: %w", global.ErrTaken),
 	fmt.Errorf("book: %w", errNoAisle),
 	fmt.Errorf("book: %w, then %w", errNoSuchFile, rangeError{1, 2}),
 	errors.Join(errNoAisle, errNoSuite, errGone, syscall.ENOSPC),
 	&net.OpError{Op: "dial", Net: "tcp", Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)},
 	&os.LinkError{Op: "link", Old: "a", New: "b", Err: syscall.EACCES},
 	&aliasError{[]error{errNoSeat, errNoRoom, fs.ErrNotExist}},
+	errors.Join(errNoPlan, errNoSeat, &banyan.ProcessError{PID: somePID, Reason: banyan.ErrKilled, Delivered: true}),
+	errors.Join(errGone, &banyan.ProcessError{PID: somePID, Reason: banyan.Shutdown(errNoRoom), Delivered: true}),
 })
 
 // desk fails as it is told, and keeps errors.
@@ -82,6 +94,7 @@ type desk struct {
 	Last   error
 	Tagged error `etf:",omitempty"`
 	Posted []error
+	Note   any
 }
 
 type (
@@ -206,4 +219,63 @@ func TestErrorsMatchWhereverTheCalleeRuns(t *testing.T) {
 			wantMatches(t, "post", i, saved.Posted[0])
 		}
 	}, desks, flow, servicetest.FewShards())
+}
+
+// loopError wraps itself.
+type loopError struct{}
+
+func (*loopError) Error() string   { return "again" }
+func (e *loopError) Unwrap() error { return e }
+
+// replyWithLoop gets a loopError.
+type replyWithLoop struct{}
+
+func (replyWithLoop) Call(*desk, *banyan.Self) (int, error) { return 0, &loopError{} }
+
+func init() { banyan.RegisterCall[replyWithLoop]("%match_loop") }
+
+func TestErrorThatWrapsItself(t *testing.T) {
+	if code, _, ok := banyan.ErrorCode(&loopError{}); ok {
+		t.Errorf("it has the code %s", code)
+	}
+	servicetest.RunService(t, 2, func(c *servicetest.Cluster) {
+		for n := range 2 {
+			node := c.Service(n).Node
+			if _, err := banyan.Spawn(node, newDesk, banyan.Name("desk")); err != nil {
+				t.Fatal(err)
+			}
+			_, err := banyan.Call(c.On(0), banyan.At[*desk]("desk", node.Name()), replyWithLoop{})
+			if err == nil || errors.Is(err, errNoPlan) || !strings.Contains(err.Error(), "wraps itself") {
+				t.Errorf("the reply of node %d is %v", n, err)
+			}
+		}
+		remote := banyan.At[*desk]("desk", c.Service(1).Node.Name())
+		echo, err := banyan.Call(c.On(0), remote, echoError{&loopError{}})
+		if err != nil || echo.Err == nil || !strings.Contains(echo.Err.Error(), "wraps itself") {
+			t.Errorf("the field is %v (%v)", echo.Err, err)
+		}
+	}, servicetest.FewShards())
+}
+
+// noteError keeps an error in an any.
+type noteError struct{ Index int }
+
+func (m noteError) Call(d *desk, _ *banyan.Self) (int, error) {
+	d.Note = failures[m.Index]
+	return 0, nil
+}
+
+func init() { banyan.RegisterCall[noteError]("%match_note") }
+
+func TestErrorInAnAnyIsNotSaved(t *testing.T) {
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		i := slices.Index(failures, errNoAisle)
+		_, err := banyan.Call(c.On(0), desks.Of("main"), noteError{i})
+		if err == nil || !strings.Contains(err.Error(), "declare it as error instead of any") {
+			t.Errorf("got %v", err)
+		}
+		if saved, err := banyan.Call(c.On(0), desks.Of("main"), readDesk{}); err != nil || saved.Note != nil {
+			t.Errorf("got %+v, %v", saved, err)
+		}
+	}, desks, servicetest.FewShards())
 }
