@@ -331,7 +331,7 @@ func (p *Self) drop() {
 
 // reject answers a call that nobody will handle.
 func (p *Self) reject(e *envelope, reason error) {
-	if e.rec == nil {
+	if e.rec == nil || e.rec == doRecord { // a function of the runtime is no message
 		return
 	}
 	if e.rec.kind == kindCall {

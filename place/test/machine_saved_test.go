@@ -194,6 +194,20 @@ func TestSavedMachineSurvivesMoveAndCrash(t *testing.T) {
 	}, seatMachines)
 }
 
+// The count feeds the alarm for lost messages.
+func TestIdleMachineStopsWithoutDeadLetters(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		node := banyan.NodeOf(c.On(0))
+		before := node.Stats().DeadLetters
+		must(t, stepSeat(c, "sell"))
+		awake := node.Stats().Processes
+		c.Pass(time.Minute)
+		if got := node.Stats(); got.Processes >= awake || got.DeadLetters != before {
+			t.Errorf("got %+v, want fewer than %d processes, and %d dead letters", got, awake, before)
+		}
+	}, seatMachines)
+}
+
 func TestSavedMachineIsRolledBack(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, stepSeat(c, "hold"))
