@@ -30,6 +30,7 @@ func declarationsOf(placed []Placed) declarations {
 		case interface{ job() *jobType }:
 			all.jobs[x.job().d.name], all.kinds[deskKind] = x.job().d, &declaration{}
 		case *consumer:
+			all.jobs[consumerJob(x.d.name)] = &declaration{}
 		case *Supervisor:
 			for _, child := range x.children {
 				for _, id := range child.ids() {

@@ -51,7 +51,9 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	// The attempt that the row names may still be running, or have a result. A new one would repeat the job.
 	if run.ID != "" {
 		r.checkInherited(p, run)
-		r.follow(p, run)
+		if !r.followElsewhere(p) {
+			r.follow(p, run)
+		}
 		return
 	}
 	run.ID, run.Node = fmt.Sprintf("%016x", rand.Uint64()), c.p.node.Name()

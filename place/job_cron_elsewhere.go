@@ -77,15 +77,26 @@ type cronSurvey struct {
 
 func (s cronSurvey) isDeclared() bool { return s.Terms.Schedule != "" }
 
+// surveyGrace is how long a survey waits for the other nodes once one has named a worker. They can only add workers.
+const surveyGrace = 100 * time.Millisecond
+
 func (o *office) surveyCron(name string) (s cronSurvey) {
-	ctx, cancel := context.WithTimeout(o.context, listTimeout)
+	ctx, cancel := context.WithCancel(o.context)
 	defer cancel()
+	timeout := time.AfterFunc(listTimeout, cancel)
+	defer timeout.Stop()
+	foundWorker := sync.OnceFunc(func() { timeout.Reset(surveyGrace) })
 	members := slices.Collect(o.p.cluster.Members())
 	answers, errs := make([]cronAnswer, len(members)), make([]error, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {
 		if !m.State.Over() && m.Name != o.p.node.Name() {
-			calls.Go(func() { answers[i], errs[i] = banyan.Call(ctx, At(m.Name).at, cronQuery{name}) })
+			calls.Go(func() {
+				answers[i], errs[i] = banyan.Call(ctx, At(m.Name).at, cronQuery{name})
+				if len(answers[i].Workers) > 0 {
+					foundWorker()
+				}
+			})
 		}
 	}
 	calls.Wait()
@@ -133,9 +144,29 @@ func (o *office) isCronOfAbsentNodes(name string, s cronSurvey) (bool, error) {
 	}), err
 }
 
+// isBorrowed reports whether a job is that of a Cron which this node was started without.
+func (r *jobRunner) isBorrowed(p dueJob) bool {
+	return strings.HasPrefix(p.From, cronSender) && r.o.cron(r.name) == nil
+}
+
+// followElsewhere passes an inherited attempt at a borrowed job to the runner that has its terms, and reports whether
+// it has. That runner adopts the permit, and decides on a retry.
+func (r *jobRunner) followElsewhere(p dueJob) bool {
+	if r.proxy || !r.isBorrowed(p) {
+		return false
+	}
+	s := r.o.surveyCron(r.name)
+	if !s.isDeclared() {
+		return false
+	}
+	proxyRunner(r.o, r.name, s.Terms).requeue(p, 0)
+	p.c.Work(-1)
+	return true
+}
+
 // offerElsewhere takes over an attempt at a job of a Cron that only other nodes declare, and reports whether it has.
 func (r *jobRunner) offerElsewhere(p dueJob, run queue.Run, started func()) bool {
-	if !strings.HasPrefix(p.From, cronSender) || r.o.cron(r.name) != nil {
+	if !r.isBorrowed(p) {
 		return false
 	}
 	s := r.o.surveyCron(r.name)

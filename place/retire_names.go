@@ -175,9 +175,17 @@ func (n *naming) describeName(name store.Name, known []store.Name, nodes []store
 	}
 	// Nothing tells whose name 116a1a9d has stored. Such jobs and schedules wait for a node that declares them.
 	if unrecorded := !l.onPeer && !l.onOther; unrecorded && !l.alike {
-		l.onOther = len(n.roles) > 0 || n.otherRoles
+		l.onOther = len(n.roles) > 0 || n.otherRoles || n.hasUnrecordedMember(nodes)
 	}
 	return l
+}
+
+// hasUnrecordedMember reports whether another running node has no record, so that it may declare any name.
+func (n *naming) hasUnrecordedMember(nodes []store.Declared) bool {
+	return slices.ContainsFunc(n.members, func(member string) bool {
+		isRecord := func(node store.Declared) bool { return node.Node == member }
+		return member != n.node && !slices.ContainsFunc(nodes, isRecord)
+	})
 }
 
 // usedNames returns names under which something is stored. Unless all is set, it looks only for those that a name
@@ -232,10 +240,12 @@ func (n *naming) usedIn(ctx context.Context, group store.Name, recorded []store.
 	return used, err
 }
 
-// pendingJobTypes omits the jobs of workflows and schedules, which have names of their own sorts.
+// pendingJobTypes omits the jobs of workflows, consumers and schedules, which have names of their own sorts.
 func (n *naming) pendingJobTypes(ctx context.Context) (names []string, err error) {
 	counts := func(i store.Item) bool {
-		return i.To == "" && !strings.HasPrefix(i.Name, workflowPrefix) && !strings.HasPrefix(i.From, cronSender)
+		hasOwnSort := strings.HasPrefix(i.Name, workflowPrefix) || strings.HasPrefix(i.Name, consumerPrefix) ||
+			strings.HasPrefix(i.From, cronSender)
+		return i.To == "" && !hasOwnSort
 	}
 	if n.node != "" { // a start cannot wait for a scan of the database
 		return n.db.JobTypes(ctx, counts)

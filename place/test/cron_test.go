@@ -96,6 +96,44 @@ func TestCronOfAnotherNodeKeepsItsOptions(t *testing.T) {
 	})
 }
 
+func TestCronOfAnotherNodeKeepsItsOptionsWithNextHolder(t *testing.T) {
+	var attempts, running atomic.Int64
+	cron := place.Cron("report", "2,3 0 * * *", func(context.Context, time.Time) error {
+		attempts.Add(1)
+		if running.Add(1) > 1 {
+			t.Error("two jobs run at once")
+		}
+		pass(90 * time.Second)
+		running.Add(-1)
+		return errDeclined
+	}, place.MaxAttempts(1), place.Limit(1), place.JobTimeout(2*time.Minute))
+	withCronOnWorker(t, cron, nil, func(c *servicetest.Cluster, _ int) {
+		const holder = 1
+		passUntilMinute(c, 2)
+		c.Pass(5 * time.Second)
+		must(t, c.Restart(holder))
+		passUntilMinute(c, 6)
+		if got := attempts.Load(); got != 2 {
+			t.Errorf("two occurrences have had %d attempts, want 2", got)
+		}
+	})
+}
+
+func TestCronOfAnotherNodeDoesNotWaitForSilentNode(t *testing.T) {
+	var ran events
+	cron := place.Cron("report", "2 0 * * *", func(context.Context, time.Time) error { ran.add("report"); return nil })
+	withCronOnWorker(t, cron, nil, func(c *servicetest.Cluster, _ int) {
+		const silent = 0
+		server, _ := c.Service(silent).Node.Whereis("banyan_place")
+		passUntilMinute(c, 1)
+		c.Pass(59 * time.Second)
+		must(t, banyan.Suspend(c.On(silent), server))
+		c.Pass(3 * time.Second)
+		ran.expect(t, "report")
+		must(t, banyan.Resume(c.On(silent), server))
+	})
+}
+
 func TestCronThatAllRolesRetireIsSkipped(t *testing.T) {
 	var ran events
 	cron := place.Cron("report", "2 0 * * *", func(context.Context, time.Time) error { ran.add("report"); return nil })

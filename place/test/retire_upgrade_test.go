@@ -123,3 +123,49 @@ func TestFirstUpgradeAdmitsOrdinaryBuilds(t *testing.T) {
 		must(t, updateTo(c, 0, append(namesBuild(""), ran.job("added"))...))
 	}, restoring(sample))
 }
+
+// Node 0 stands for a binary of 116a1a9d: it has no record, and the pending job "old_mail" may be its own.
+func TestFirstUpgradeAdmitsOneOfTwoBinaries(t *testing.T) {
+	sample, err := os.ReadFile("../testdata/format-5-unpassed-job.backup")
+	must(t, err)
+	var ran events
+	inside := place.Entities("inside", zeroState[logbook], place.Shards(1))
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		hideJobTypes(c)
+		must(t, updateTo(c, c.Add(), inside, ran.job("resize")))
+		renamed := []place.Placed{inside, ran.job("renamed_mail")}
+		expectRetire(t, c, "old_mail", renamed...) // all other nodes have a record now
+		must(t, updateTo(c, 0, append(renamed, place.Retire("old_mail"))...))
+	}, restoring(sample))
+}
+
+func TestJobOfConsumerIsNoLackedJobType(t *testing.T) {
+	rooms := newChatRooms()
+	var sink pickySink
+	build := []place.Placed{rooms.kind, rooms.log.Consume("sink", sink.load)}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		ctx, operator := c.On(0), nodeOf(c, 0)
+		rooms.say(t, c, "a", "bad")
+		c.Pass(time.Minute)
+		must(t, operator.PauseJobs(ctx, "consumer/sink"))
+		c.Pass(10 * time.Second)
+		must(t, operator.RetryDeadLetter(ctx, lettersBySender(t, ctx)["room:a"].ID))
+		c.Pass(10 * time.Second)
+		next := append(build, sink.job("added"))
+		_, err := friend.Of[place.Placer]().CheckStates(ctx, c.Service(0).DB, next, func(f placehook.Finding) {
+			t.Errorf("got the finding %+v", f)
+		})
+		must(t, err)
+		var pending []string
+		must(t, friend.Of[place.Placer]().Work(ctx, c.Service(0).DB, next, func(w placehook.Work) {
+			pending = append(pending, w.What)
+			if w.Missing != "" {
+				t.Errorf("a rehearsal would report %+v", w)
+			}
+		}))
+		if !slices.Contains(pending, `job "consumer/sink"`) {
+			t.Errorf("the pending work is %q", pending)
+		}
+		must(t, c.Update(0, next...))
+	}, build...)
+}
