@@ -2,10 +2,7 @@
 
 package place
 
-import (
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place/internal/store"
-)
+import "github.com/banyan-go/banyan"
 
 func init() { banyan.RegisterError("place.no_entity", ErrNoEntity) }
 
@@ -23,15 +20,6 @@ func (a *activation) Absent() error {
 	w.staysDirty = true
 	a.readOnly = a.d.saving != unsaved // a process that is not saved never resets it
 	return ErrNoEntity
-}
-
-// isOwnWork reports whether a post, or the result of a job, comes back to the entity that adds it. It then counts as a
-// message with IfExists, and so the turn must store the entity.
-func (a *activation) isOwnWork(item store.Item) bool {
-	if a.kind == nil || a.d.name == deskKind {
-		return false
-	}
-	return item.To == "" || item.To == a.d.name && item.Key == a.key
 }
 
 // createsNothing is called for the repeat of a call or a post. Its first attempt may have deleted the entity, or have

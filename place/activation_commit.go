@@ -246,7 +246,8 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 	if next != nil && !next.Exists {
 		changes.Receipts = append(changes.Receipts, erasedCalls(a.staged.Calls, a.calls.callHorizon())...)
 	}
-	changes.Items = appendCasts(changes.Items, outputs, next == nil && !record.Exists)
+	changes.Items = appendCasts(changes.Items, outputs)
+	settleAnchors(&changes, next == nil && !record.Exists)
 	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
 		var repeats []output

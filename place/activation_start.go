@@ -68,8 +68,15 @@ func (st *startup) load(ctx context.Context) error {
 			return fmt.Errorf("place: %s: load state: %w", a.name, err)
 		}
 	}
-	if gone && (r.Exists || receipts != nil) || orphaned {
-		return st.erase(receipts, r.Exists || orphaned)
+	var anchors []store.Anchor
+	if gone && a.asTarget().hasRows() {
+		anchors, err = entry.RemoveAnchors(ctx, store.MaxCommit/2)
+		if err != nil {
+			return fmt.Errorf("place: %s: delete state: %w", a.name, err)
+		}
+	}
+	if gone && (r.Exists || receipts != nil || anchors != nil) || orphaned {
+		return st.erase(store.Changes{Receipts: receipts, Anchors: anchors}, r.Exists || orphaned)
 	} else if receipts != nil {
 		return st.saveWithoutProcess(r, store.Changes{Receipts: receipts})
 	}
@@ -87,9 +94,9 @@ func (st *startup) load(ctx context.Context) error {
 }
 
 // erase deletes the record while there is no process. cut says that its key may have log entries.
-func (st *startup) erase(receipts []store.Receipt, cut bool) error {
+func (st *startup) erase(changes store.Changes, cut bool) error {
 	a := st.a
-	changes := store.Changes{Receipts: append(receipts, erasedCalls(a.durable.Calls, a.calls.callHorizon())...)}
+	changes.Receipts = append(changes.Receipts, erasedCalls(a.durable.Calls, a.calls.callHorizon())...)
 	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
 	if slices.ContainsFunc(a.durable.Reminders, a.wasDueBeforeMove) {
 		a.tenure.store.Move([]store.Key{store.AttemptRow(a.key)}, nil, func(error) {}) // see adoptCrashes

@@ -304,6 +304,9 @@ func (a *activation) complete() error {
 	case a.work().refused != nil:
 		return refusedChange{a.work().refused}
 	case a.deleting:
+		if err := a.removeAnchors(); err != nil {
+			return refusedChange{Temporary(fmt.Errorf("place: %s: delete: %w", a.name, err))}
+		}
 		a.frozen, next = true, &store.Record{}
 	case a.frozen && a.d.saving == transactional && !a.readOnly && !a.erased:
 		// The casts of a Terminate must not leave without the changes that go with them.
@@ -385,7 +388,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	if a.joinOpening(changed || reminded || a.work().ownWork) {
 		changed, reminded = true, true
 	}
-	addsOwnWork := a.work().ownWork && !r.OwnWork
+	addsOwnWork := a.work().ownWork && !r.OwnWork && !a.canAnchor()
 	if force := changed || reminded || addsOwnWork || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
@@ -428,7 +431,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		r.Reminders, a.opening = a.reminders.all(), nil
 		a.reminderSet().arm()
 	}
-	r.OwnWork = r.OwnWork || addsOwnWork
+	r.OwnWork = r.OwnWork || a.work().ownWork
 	changed = changed || reminded || addsOwnWork
 	if changed {
 		r.Exists, r.Unentered = true, a.machine.isUnentered()

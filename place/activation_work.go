@@ -19,7 +19,8 @@ type turnWork struct {
 	castsSize int  // of the casts that are held
 	due       int  // posts and jobs among the changes that are not delayed
 	numbered  int  // log entries among the changes that have their numbers
-	ownWork   bool // an item among the changes needs the process to be stored
+	ownWork   bool // an item among the changes needs the process to be stored, or an anchor
+	deletes   bool // it has called Delete
 	reserves  bool // it may have set commitState.reserved
 
 	storedCasts openCasts // among activation.pending

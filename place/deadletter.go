@@ -140,6 +140,9 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 			if err != nil || retry {
 				return err
 			}
+			if err := p.store.DropAnchorIn(tx, l.Address, letter); err != nil {
+				return err
+			}
 			if skip, ofConsumer := skipOf(letter); ofConsumer {
 				return p.store.Post(tx, l.Address, p.office.nextTime(), skip)
 			}

@@ -387,6 +387,7 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o postOptions, err 
 		w.due++
 	}
 	item.IfExists = a.isOwnWork(item)
+	item.Anchor = a.newAnchor(item)
 	w.ownWork = w.ownWork || item.IfExists || a.inConstructor() && a.kind == nil
 	if item.Named != "" {
 		w.rename(item.Named, item)
@@ -486,13 +487,20 @@ func (w *turnWork) rename(name string, to store.Item) {
 	// An item changes rows as it progresses, so a turn cannot be sure to delete it. The row of the name has the id of
 	// the current item instead, and any other is dropped before its next attempt.
 	row := store.NameRow(a.key, name)
-	rows := []store.Queued{{Item: store.Item{ID: to.ID, Instance: to.Instance, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
-	_ = aside(a.self, func(ctx context.Context) error { // if that fails, a delayed item takes up space until it is due
-		old, err := a.tenure.store.Item(ctx, row)
-		if old.Due != 0 {
-			rows = append(rows, store.Queued{Row: old.Delayed(old.ID).Row, Direct: true, Delete: true})
-		}
+	holder := store.Item{ID: to.ID, Instance: to.Instance, Due: to.Due, Anchor: to.Anchor}
+	rows := []store.Queued{{Item: holder, Row: row, Direct: true, Delete: to.ID == ""}}
+	var old store.Item
+	unread := aside(a.self, func(ctx context.Context) (err error) {
+		old, err = a.tenure.store.Item(ctx, row)
 		return err
 	})
+	switch {
+	case unread != nil: // a delayed item takes up space until it is due
+	case old.Due == 0:
+	case old.Anchor != "" && a.clock().Until(old.Due) <= 0: // it may be running, and its reply needs the anchor
+	default:
+		rows = append(rows, store.Queued{Row: old.Delayed(old.ID).Row, Direct: true, Delete: true})
+		w.removeAnchor(old.Anchor)
+	}
 	w.addItems(len(rows)*(rows[0].Size()+maxKey+len(name)), rows...)
 }

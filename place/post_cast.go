@@ -134,6 +134,7 @@ func (w *turnWork) addCast(later context.Context, to castReceiver, item store.It
 	}
 	item.Urgent = true // after Admits, which would double the limits
 	item.IfExists = a.isOwnWork(item)
+	item.Anchor = a.newAnchor(item)
 	s := &storedCast{item: item, outbox: a.tenure.outbox}
 	handOff := func() error { return s.handOff(later, to) }
 	if err := a.holdCast(output{cast: handOff, stored: s, to: to.declared().state, size: size}); err != nil {
@@ -162,12 +163,10 @@ func (w *turnWork) forgetCasts() {
 	w.storedCasts = openCasts{}
 }
 
-// appendCasts appends the posts of outputs to items. absent says that their sender has not been stored, as for a read
-// or ahead of its first turn's commit. Its cast to itself must then not be dropped like that of a deleted entity.
-func appendCasts(items []store.Queued, outputs []output, absent bool) []store.Queued {
+// appendCasts appends the posts of outputs to items.
+func appendCasts(items []store.Queued, outputs []output) []store.Queued {
 	for _, o := range outputs {
 		if o.stored != nil {
-			o.stored.item.IfExists = o.stored.item.IfExists && !absent
 			items = append(items, store.Queued{Item: o.stored.item})
 		}
 	}

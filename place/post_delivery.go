@@ -56,6 +56,8 @@ type postCall struct {
 	// of a holder that may lack the result of the one before, or of a handoff. See post_unanswered.go.
 	Failed    int64 `etf:",omitempty"`
 	Inherited bool  `etf:",omitempty"`
+
+	Anchor string `etf:",omitempty"` // see store.Item
 }
 
 // callOf returns the part of a postCall that is the same for each way to send an item.
@@ -71,6 +73,7 @@ func callOf(i *store.Item, witness external.Witness) postCall {
 		Deaths:   i.Deaths,
 		Own:      i.From == receiverName(i.To, i.Key),
 		IfExists: i.IfExists,
+		Anchor:   i.Anchor,
 		Cast:     i.Urgent && i.From != "",
 		Origin:   i.Origin,
 		Instance: i.Instance,
@@ -122,8 +125,12 @@ func (m delivery[S]) deliver(a *activation, state S, self *banyan.Self) (isNew b
 	}
 	m.Post.Name = message.Name
 	m.Post.Fields, m.Post.Data = message.Fields, message.Data
+	needsRecord, err := a.needsRecord(m.Post)
+	if err != nil {
+		return false, fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+	}
 	handle := func() error {
-		if m.Post.IfExists && a.Absent() != nil {
+		if needsRecord && a.Absent() != nil {
 			return nil
 		}
 		if m.Post.Reminder {

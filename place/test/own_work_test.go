@@ -75,6 +75,7 @@ func (w ownWork) finish(t *testing.T, c *servicetest.Cluster) {
 	expectNotes(t, c, w.kind, "stays", "failure", "post", "reply")
 	expectNotes(t, c, w.kind, "deleted")
 	expectNotes(t, c, w.kind, "deletes itself")
+	expectAnchors(t, c, 0)
 	if letters := allDeadLetters(t, c); len(letters) > 0 {
 		t.Errorf("got the dead letters %+v", letters)
 	}
@@ -102,7 +103,7 @@ func TestOwnWorkDoesNotRecreateEntity(t *testing.T) {
 
 var writeOwnWorkSample = flag.String("write-own-work-sample", "", "file to which TestBackupHasOwnWork writes its backup")
 
-// TestBackupHasOwnWork restores a sample of the stored format.
+// TestBackupHasOwnWork restores samples of the stored formats. The first has records, and the second has anchors.
 func TestBackupHasOwnWork(t *testing.T) {
 	w := newOwnWork(place.Transactional())
 	if *writeOwnWorkSample != "" {
@@ -113,12 +114,14 @@ func TestBackupHasOwnWork(t *testing.T) {
 			must(t, os.WriteFile(*writeOwnWorkSample, backup.Bytes(), 0o644))
 		}, w.kind, w.job, servicetest.FewShards())
 	}
-	sample, err := os.ReadFile("../testdata/format-5-own-work.backup")
-	must(t, err)
-	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
-		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
-		w.finish(t, c)
-	}, restoring(sample), w.kind, w.job, servicetest.FewShards())
+	for _, name := range []string{"format-5-own-work.backup", "format-5-anchors.backup"} {
+		sample, err := os.ReadFile("../testdata/" + name)
+		must(t, err)
+		servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+			must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
+			w.finish(t, c)
+		}, restoring(sample), w.kind, w.job, servicetest.FewShards())
+	}
 }
 
 func TestConstructorsWorkWaitsForFirstWrite(t *testing.T) {

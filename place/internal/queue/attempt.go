@@ -138,16 +138,25 @@ func (c *Outbox) remove(p *Parcel, mayWait bool) {
 		c.cfg.Failing.Forget(p.ID)
 	}
 	if mayWait && p.Named == "" {
-		c.cfg.Shard.Forget(c.cfg.Shard.RowsOf(p.Queued), done)
+		c.cfg.Shard.Forget(c.rowsOf(p, nil), done)
 	} else {
 		c.moveLast(p, nil, done)
 	}
 }
 
+// rowsOf returns the rows to delete when an item is done. Its anchor stays if it has successors.
+func (c *Outbox) rowsOf(p *Parcel, successors []store.Queued) []store.Key {
+	rows := c.cfg.Shard.RowsOf(p.Queued)
+	if len(successors) > 0 {
+		return rows
+	}
+	return append(rows, c.cfg.Shard.AnchorsOf(p.Item)...)
+}
+
 // moveLast deletes the row of an item and gives its name up, and writes other items in the same commit.
 func (c *Outbox) moveLast(p *Parcel, to []store.Queued, done func(error)) {
 	if p.Named == "" {
-		c.cfg.Shard.Move(c.cfg.Shard.RowsOf(p.Queued), to, done)
+		c.cfg.Shard.Move(c.rowsOf(p, to), to, done)
 		return
 	}
 	c.mu.Lock()
@@ -162,7 +171,7 @@ func (c *Outbox) moveLast(p *Parcel, to []store.Queued, done func(error)) {
 		})
 		return
 	}
-	c.cfg.Shard.Move(c.lastRows(p), to, func(err error) { c.cfg.Spawn(func() { done(err) }) })
+	c.cfg.Shard.Move(c.lastRows(p, to), to, func(err error) { c.cfg.Spawn(func() { done(err) }) })
 }
 
 // Succession says what Replace makes of an item.

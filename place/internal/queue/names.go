@@ -173,8 +173,8 @@ func (c *Outbox) awaitName(p *Parcel) error {
 
 // lastRows returns the rows to delete when an item is done, and its name is settled. With mu held, which the caller
 // keeps until it has begun the commit: a turn that takes the name afterwards then commits later.
-func (c *Outbox) lastRows(p *Parcel) []store.Key {
-	rows := c.cfg.Shard.RowsOf(p.Queued)
+func (c *Outbox) lastRows(p *Parcel, successors []store.Queued) []store.Key {
+	rows := c.rowsOf(p, successors)
 	if row := c.NameRow(p.Item); c.names[row].holder.Names(p.Item) {
 		rows = append(rows, row)
 	}

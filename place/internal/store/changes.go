@@ -15,13 +15,14 @@ type Changes struct {
 	Items     []Queued
 	Delivered []Delivery
 	Log       []LogEntry
+	Anchors   []Anchor
 
 	Statements []external.Statement
 }
 
 // Empty reports whether there are none.
 func (c Changes) Empty() bool {
-	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered)+len(c.Log)+len(c.Statements) == 0
+	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered)+len(c.Log)+len(c.Anchors)+len(c.Statements) == 0
 }
 
 // Add appends later changes.
@@ -29,6 +30,7 @@ func (c *Changes) Add(later Changes) {
 	c.Elements, c.Receipts = append(c.Elements, later.Elements...), append(c.Receipts, later.Receipts...)
 	c.Items, c.Delivered = append(c.Items, later.Items...), append(c.Delivered, later.Delivered...)
 	c.Log, c.Statements = append(c.Log, later.Log...), append(c.Statements, later.Statements...)
+	c.Anchors = append(c.Anchors, later.Anchors...)
 }
 
 // rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
@@ -73,6 +75,7 @@ func (e *Entry) Size(c Changes) (n int) {
 			n += len(e.shard.space.name) + len(entry.Log)
 		}
 	}
+	n += len(c.Anchors) * e.AnchorSize()
 	for _, s := range c.Statements {
 		n += StatementSize(s)
 	}
@@ -84,6 +87,9 @@ func (e *Entry) Size(c Changes) (n int) {
 
 // commit adds the rows of the changes other than elements to writes, and commits them.
 func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
+	for _, anchor := range c.Anchors {
+		writes = append(writes, Row{Key: anchorKey(e.key, anchor.ID), Delete: anchor.Delete})
+	}
 	for _, q := range c.Items {
 		writes = q.appendWrites(writes, e.shard.id())
 	}

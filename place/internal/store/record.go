@@ -31,7 +31,7 @@ type Record struct {
 	Restored  int64        // when an operator last restored the key; likewise
 	// Unentered says that the state is a machine that has yet to enter its first state. It is false in a Simple store.
 	Unentered bool
-	// OwnWork says that the entity has added an Item with IfExists, which may still be pending.
+	// OwnWork says that the entity has added an Item with IfExists and no Anchor, which may still be pending.
 	OwnWork bool
 }
 

@@ -77,6 +77,7 @@ const (
 	familyBacklog = "backlog"
 	familyNamed   = "named"
 	familyAttempt = "attempt"
+	familyAnchor  = "anchor"
 	// Any node may write these two, so they are only scanned. See shardID.key.
 	familyPosted = "posted"
 	familyDead   = "dead"
