@@ -213,7 +213,7 @@ var workMutations = []mutation{
 		guarantee: 59,
 		name:      "shared-limit-counts-one-runner-for-each-node",
 		caughtBy:  "workflow.TestStepsAndJobsShareALimit",
-		changes:   change("place/job_shared.go", `if r.d.job.shared == "" {`, `if r.d.job.shared == "" || BUG {`),
+		changes:   change("place/job_shared.go", `shared == "" && !r.proxy {`, `shared == "" && !r.proxy || BUG {`),
 	},
 	{
 		guarantee: 60,
