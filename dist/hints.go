@@ -102,7 +102,7 @@ func (r *receiver) classified(err error, at int) error {
 		if _, remote := errclass.Get(err); remote {
 			errclass.Set(err, class)
 		} else {
-			err = errclass.SetLeaves(err, class)
+			_ = errclass.SetLeaves(err, class) // this is the runtime's verdict on the call, which no wrapper may hide
 		}
 	}
 	return err

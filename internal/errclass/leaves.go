@@ -364,6 +364,14 @@ func SetLeaves(reason error, class []byte) error {
 	return reason
 }
 
+func (l Leaves) containsAll(others Leaves) bool {
+	all := l
+	for kind, name := range others.all() {
+		all.add(kind, name) // it skips a duplicate
+	}
+	return all == l
+}
+
 // attach gives the leaves to the innermost reason of a shutdown or of a process that has died. A sentinel such as
 // ErrKilled cannot hold them, and must remain itself, so they then wrap its ProcessError.
 func (l Leaves) attach(reason error) (_ error, attached bool) {
@@ -373,7 +381,7 @@ func (l Leaves) attach(reason error) (_ error, attached bool) {
 	}
 	if died, ok := reason.(*banyan.ProcessError); ok {
 		died.Reason, attached = l.attach(died.Reason)
-		if !attached {
+		if !attached && !leavesOf(died, nil).containsAll(l) {
 			return Also(died, l), true
 		}
 		return died, true

@@ -115,6 +115,16 @@ func TestVerdictsOfBanyanAreNotLeaves(t *testing.T) {
 	}
 }
 
+// The runtime resends a call only if its error is a ProcessError itself.
+func TestProcessErrorArrivesUnwrapped(t *testing.T) {
+	for _, reason := range []error{errFunds, banyan.Shutdown(errFunds), banyan.Shutdown(banyan.ErrTimeout), banyan.ErrShutdown} {
+		got := SetLeaves(&banyan.ProcessError{Reason: reason}, OfReason(&banyan.ProcessError{Reason: reason}))
+		if _, ok := got.(*banyan.ProcessError); !ok {
+			t.Errorf("with the reason %v it arrives as a %T", reason, got)
+		}
+	}
+}
+
 func TestLeavesBesideAProcessError(t *testing.T) {
 	killed := func() error { return &banyan.ProcessError{Reason: banyan.ErrKilled} }
 	got := SetLeaves(banyan.Shutdown(killed()), OfReason(banyan.Shutdown(errors.Join(errFunds, errFirst, killed()))))
