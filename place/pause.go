@@ -71,6 +71,9 @@ func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
 				_ = banyan.Cast(banyan.NoWait(o.context), At(member.Name).at, pausesChanged{}) // see pausesValid
 			}
 		}
+		if m.Paused { // posts and reminders go by the old list until the new one is read
+			_ = o.pauses.confirm(ctx, m.Job) // the pause is stored, so a later read applies it
+		}
 		return true, nil
 	})
 	return false, nil
