@@ -170,6 +170,7 @@ func ghostOf(post store.Item, due time.Time) store.Item {
 		ToSlot:   post.ToSlot,
 		Name:     post.Name,
 		Named:    ghostName,
+		Anchor:   post.Anchor, // it is removed with the ghost
 		Due:      storedTime(due),
 	}
 }

@@ -178,3 +178,20 @@ func TestAnchorsThatExceedACommit(t *testing.T) {
 		}
 	}, w.kind, w.job, servicetest.FewShards())
 }
+
+func TestPostCanceledAfterRestartLeavesNoAnchor(t *testing.T) {
+	w := ownWork{kind: place.Entities("courier", zeroState[courierLog], place.Shards(1))}
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), place.AllWork))
+		w.turn(t, c, "k", func(self *banyan.Self) error {
+			return place.Post(self, w.kind.Of("k"), courierPing{}, place.Named("ping"))
+		})
+		c.Kill(0)
+		must(t, c.Restart(0))
+		expectAnchors(t, c, 1)
+		w.turn(t, c, "k", func(self *banyan.Self) error { return place.Cancel(self, "ping") })
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
+		c.Pass(5 * time.Minute)
+		expectAnchors(t, c, 0)
+	}, w.kind, servicetest.FewShards())
+}
