@@ -84,7 +84,30 @@ func naturalType(first byte) reflect.Type {
 	return nil
 }
 
+// naturalScalar writes the content of an any if that is a scalar that needs no type, as most are.
+func (e *encoder) naturalScalar(content reflect.Value) (written bool) {
+	start := len(e.buf)
+	switch t := content.Type(); t {
+	case reflect.TypeFor[int]():
+		e.buf = appendInt(e.buf, content.Int())
+	case reflect.TypeFor[float64]():
+		e.float(content.Float())
+	case reflect.TypeFor[string]():
+		if e.exceeds(content.Len()) {
+			return false
+		}
+		e.buf = appendString(e.buf, content.String())
+		if naturalType(e.buf[start]) != t { // it is not UTF-8
+			e.buf = e.buf[:start]
+		}
+	}
+	return len(e.buf) > start
+}
+
 func (e *encoder) dynamic(iface *plan, v reflect.Value) error {
+	if e.naturalScalar(v.Elem()) {
+		return nil
+	}
 	t := v.Elem().Type()
 	name, err := appendType(appendLen(appendTag(make([]byte, 0, 64), tagTyped), majorArray, 2), t, 0)
 	if errors.Is(err, ErrUnregistered) && iface.typ.NumMethod() == 0 && t.Implements(reflect.TypeFor[error]()) {
