@@ -22,6 +22,7 @@ type gate = turn.Gate[*Self]
 const (
 	hookConfirm = 1 << iota // see BeforeReply
 	hookGate
+	hookUse // see OnUse
 )
 
 // anyGate is set when the first server with a gate starts. Until then Cast need not find out who sends.

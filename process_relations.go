@@ -25,6 +25,7 @@ type relations struct {
 	ancestry     *ancestry          // nil if it has neither a parent nor a group leader
 	onCrash      func(CrashReport)
 	confirm      func(*Self) error // see BeforeReply
+	onUse        func()            // see OnUse
 	gate         gate              // see package turn
 	formerGate   gate              // replaces gate once the process has been killed
 	interrupted  bool              // user code has seen an exit signal

@@ -38,6 +38,7 @@ type spawnConfig struct {
 	early     bool        // ready is called before the constructor
 	confirm   func(*Self) error
 	gate      gate
+	onUse     func()
 	leave     func([]Leftover)
 	child     *Child
 }
@@ -174,6 +175,10 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 	}
 	if c.gate != nil && p.plain == nil {
 		p.hooks |= hookGate
+	}
+	if c.onUse != nil {
+		p.hooks |= hookUse
+		p.related().onUse = c.onUse
 	}
 	if c.leave != nil {
 		p.related().leave = c.leave

@@ -27,7 +27,8 @@ import (
 //
 //  1. settle decides which nodes count (view.go, peers.go), and whether this one gives way (giveway.go).
 //  2. reconcile claims, starts and stops the keys that may be affected (child.go), and publishes where they run
-//     (directory.go). A stop (stop.go) waits for the casts in flight (fence.go), and passes them on (parcel.go).
+//     (directory.go). A stop (stop.go) waits for the casts in flight (fence.go), and passes them on (parcel.go)
+//     with the state (state.go).
 //  3. sendUpdates tells the peers (update.go).
 //  4. Writes that all peers have applied are answered (write.go).
 
@@ -114,7 +115,11 @@ func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 		children: map[string]*child{},
 		byPID:    map[banyan.PID]*child{},
 	}
-	a.keys = a.dir.open(self.PID())
+	var demand func(context.Context, string) error
+	if d.onDemand {
+		demand = a.demand
+	}
+	a.keys = a.dir.open(self.PID(), demand)
 	if a.members != nil {
 		a.members.Monitor(self)
 		if weight := a.members.Self().Weight; weight > 0 {
@@ -206,6 +211,7 @@ func (a *agent) keyChanged(key string) {
 func (a *agent) flush() {
 	a.flushing = false
 	a.settle(time.Now())
+	a.addSingleton()
 	a.completeFences()
 	a.reconcileAll(time.Now())
 	a.passFences()
@@ -236,11 +242,4 @@ func (a *agent) releaseDrains() {
 		done.Open()
 	}
 	a.drains = nil
-}
-
-// Terminate stops all processes at once.
-func (a *agent) Terminate(self *banyan.Self, _ error) {
-	a.dir.close(self.PID())
-	a.stopAll()
-	a.dir.keep(a.keys)
 }

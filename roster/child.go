@@ -55,7 +55,7 @@ type child struct {
 	counted     bool      // it is in agent.starting
 	interrupted bool      // its process has been sent an exit signal
 	killAt      time.Time // valid if its start was interrupted
-	parcel      *parcel   // nil unless casts wait for the next process
+	parcel      *parcel   // nil unless a state or casts wait for the next process
 
 	// Valid with attempt: the key has been removed or changed since the start, and it was stopped at once.
 	superseded, abandoned bool
@@ -64,6 +64,7 @@ type child struct {
 	failure   string
 	delay     time.Duration // of the last restart
 	notBefore time.Time
+	usedAt    time.Time // as of its last failure, when it got here or last handled a message
 
 	seen      banyan.Child // for the observer
 	timer     *banyan.Timer
@@ -141,7 +142,7 @@ func (a *agent) reconcile(key string, confirmed round, now time.Time) {
 	s := a.survey(key)
 	c := a.children[key]
 	if c == nil && args != nil && s.owner == a.view.self && a.settled {
-		c = &child{key: key, args: args, seen: banyan.Child{ID: key}}
+		c = &child{key: key, args: args, usedAt: now, seen: banyan.Child{ID: key}}
 		a.children[key] = c
 	}
 	if c != nil {
@@ -221,9 +222,11 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			}
 		}
 	case running:
-		if goal := a.goal(c, args, s); goal != handover.Stay || c.attempt.stop.Phase != handover.Serving {
-			a.continueStop(c, goal, exitReason(c, args), now)
-			return c.phase != running
+		if goal := a.goal(c, args, s, now); goal != handover.Stay || c.attempt.stop.Phase != handover.Serving {
+			a.continueStop(c, goal, exitReason(c, args, goal), now)
+			if c.phase != running || c.attempt.stop.Phase != handover.Serving {
+				return c.phase != running
+			}
 		}
 		if c.failures > 0 && now.Sub(c.since) >= stableAfter {
 			c.forgetFailures()
@@ -232,8 +235,12 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		if c.failures > 0 {
 			a.wakeAt(c, c.since.Add(stableAfter))
 		}
+		if a.decl.idle > 0 && (c.failures == 0 || c.attempt.usedAt().Add(a.decl.idle).Before(c.since.Add(stableAfter))) {
+			a.wakeWhenIdle(c, now)
+		}
 	case stopping:
-		a.continueStop(c, a.goal(c, args, s), exitReason(c, args), now)
+		goal := a.goal(c, args, s, now)
+		a.continueStop(c, goal, exitReason(c, args, goal), now)
 	}
 	return false
 }

@@ -32,6 +32,12 @@ type declaration struct {
 	// child returns the spec for one start.
 	child func(key string, args []byte, t *attempt) supervisor.Spec
 
+	// Of OnDemand and Singleton.
+	stateType reflect.Type  // the whole state moves
+	onDemand  bool          // a message adds its key
+	idle      time.Duration // after which a key is removed, or 0
+	single    bool          // name is its only key
+
 	// From the options.
 	backoff        restart.Backoff
 	restartsAtOnce bool // after the first failure
@@ -66,6 +72,9 @@ func (d *declaration) spec() supervisor.Spec {
 		_, err := codec.ValueType(d.argsType)
 		if err != nil {
 			err = fmt.Errorf("its arguments cannot be sent to other nodes: %w", err)
+		}
+		if err == nil && d.stateType != nil && d.stateType.Kind() != reflect.Interface {
+			_, err = checkState(d.stateType)
 		}
 		if err := errors.Join(d.invalid, err); err != nil {
 			return banyan.PID{}, fmt.Errorf("roster %s: %w", d.name, err)

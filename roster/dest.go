@@ -47,7 +47,7 @@ func (t target) find(ctx context.Context, a banyan.Attempt) (*directory, banyan.
 	var pid banyan.PID
 	err := checkKey(t.key)
 	if err == nil {
-		pid, err = dir.find(ctx, t.key, a.Tried)
+		pid, err = dir.findOrDemand(ctx, t.key, a.Tried)
 	}
 	if err != nil && err != errRefused {
 		err = turn.Verdict{Err: fmt.Errorf("roster %s: key %.100q: %w", t.roster, t.key, err)}

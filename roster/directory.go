@@ -60,6 +60,8 @@ type directory struct {
 	waiting       map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
 	withdrawn     []withdrawal
 	kept          *replica.Map // from the last agent, if it has stopped in order
+
+	demand func(ctx context.Context, key string) error // of the last agent; nil unless a message adds its key
 }
 
 type directories struct{ byName sync.Map }
@@ -75,11 +77,12 @@ func directoryOf(node *banyan.Node, name string) *directory {
 }
 
 // open returns the replica for a new agent.
-func (d *directory) open(agent banyan.PID) *replica.Map {
+func (d *directory) open(agent banyan.PID, demand func(context.Context, string) error) *replica.Map {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.wakeAll()
 	d.agent, d.joined, d.obstacle = agent, false, nil
+	d.demand = demand
 	d.keys = map[string]location{}
 	d.failing = map[string]bool{}
 	keys := d.kept

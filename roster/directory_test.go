@@ -16,7 +16,7 @@ func TestCallerWaitsUntilTheLocationHasChanged(t *testing.T) {
 		var d directory
 		pid := banyan.PID{Node: "b@sim"}
 		running := location{args: []byte{1}, pid: pid}
-		d.open(banyan.PID{Node: "a@sim"})
+		d.open(banyan.PID{Node: "a@sim"}, nil)
 		d.setState(true, "", nil)
 		d.publish("k", running)
 		d.markGone("k", pid)

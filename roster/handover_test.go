@@ -40,10 +40,10 @@ type ledger struct {
 type stream struct{ Sender, Key string }
 
 type account struct {
-	l       *ledger
-	key     string
-	polls   []banyan.Later[bool]
-	cleanup time.Duration // how long Terminate takes
+	l       *ledger              `place:"-"`
+	key     string               `place:"-"`
+	polls   []banyan.Later[bool] `place:"-"`
+	cleanup time.Duration        `place:"-"` // how long Terminate takes
 	// stalls makes Terminate outlast its Shutdown, after the account has been counted as gone. It may be nil.
 	stalls func(reason error) bool
 }
@@ -187,12 +187,16 @@ func init() {
 
 // send numbers a message, and counts it. Every message must be accepted.
 func (l *ledger) send(key string, m entry, send func(banyan.Dest[*account], entry) error) {
+	l.sendTo(l.accounts.Of(key), key, m, send)
+}
+
+func (l *ledger) sendTo(to banyan.Dest[*account], key string, m entry, send func(banyan.Dest[*account], entry) error) {
 	s := stream{m.Sender, key}
 	l.mu.Lock()
 	m.Number = l.accepted[s]
 	l.accepted[s]++
 	l.mu.Unlock()
-	if err := send(l.accounts.Of(key), m); err != nil {
+	if err := send(to, m); err != nil {
 		l.fault("%v: message %d: %v", s, m.Number, err)
 	}
 }
@@ -201,7 +205,9 @@ func (l *ledger) cast(ctx context.Context, key string, m entry) {
 	l.send(key, m, func(to banyan.Dest[*account], m entry) error { return banyan.Cast(ctx, to, m) })
 }
 
-func (l *ledger) join(names ...string) {
+func (l *ledger) join(names ...string) { l.joinWith(l.accounts.Spec(), names...) }
+
+func (l *ledger) joinWith(spec supervisor.Spec, names ...string) {
 	for _, name := range names {
 		m := l.joinWithoutRoster(name)
 		for _, other := range l.names() {
@@ -211,7 +217,7 @@ func (l *ledger) join(names ...string) {
 			}
 		}
 		pass(2 * time.Second) // or else it would start as a cluster of its own
-		l.startRoster(m, l.accounts.Spec())
+		l.startRoster(m, spec)
 	}
 }
 

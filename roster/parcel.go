@@ -35,9 +35,25 @@ const (
 	keepFetched  = 10 * time.Second // in case the last reply is lost
 )
 
-// parcel is what a process has left for its successor.
-type parcel struct {
+// contents is what a process has left for its successor.
+type contents struct {
+	state packedState
 	casts []packedCast
+}
+
+func (c contents) isEmpty() bool { return c.state.isZero() && len(c.casts) == 0 }
+
+// add merges the contents of another parcel. There are several only after a partition.
+func (c *contents) add(other contents) {
+	if !other.state.isZero() {
+		c.state = other.state
+	}
+	c.casts = append(c.casts, other.casts...)
+}
+
+// parcel is contents that wait for a fetch.
+type parcel struct {
+	contents
 
 	// Valid once the last part has been fetched. No other fetch gets anything then.
 	fetch     uint64
@@ -90,7 +106,7 @@ func packCast(l banyan.Leftover) (c packedCast, err error) {
 func (t *attempt) inherit(self *banyan.Self) {
 	var leftovers []banyan.Leftover
 	var failure error
-	for _, c := range t.inherited {
+	for _, c := range t.inherited.casts {
 		l, known := hooks.NewLeftover(self, c.Name, c.Fields)
 		err := banyan.ErrNotRegistered
 		if known {
@@ -105,20 +121,22 @@ func (t *attempt) inherit(self *banyan.Self) {
 	}
 	if failure != nil {
 		t.agent.log.Error("casts lost: this build cannot decode them",
-			"key", t.key, "messages", len(t.inherited)-len(leftovers), "error", failure)
+			"key", t.key, "messages", len(t.inherited.casts)-len(leftovers), "error", failure)
 	}
 	self.Inherit(leftovers)
 }
 
-// fetchParcel asks for the casts of a parcel from an offset on. It may be repeated. Fields may be added.
+// fetchParcel asks for the next part of a parcel: first its state, then its casts. It may be repeated. Fields may be added.
 type fetchParcel struct {
-	Key    string
-	Fetch  uint64 // the same for all parts
-	Offset int
+	Key         string
+	Fetch       uint64 // the same for all parts
+	Offset      int    // in the casts
+	StateOffset int    // in bytes
 }
 
 // parcelPart is the reply to a fetchParcel. Fields may be added.
 type parcelPart struct {
+	State packedState // with a part of its Data
 	Casts []packedCast
 	More  bool
 }
@@ -130,18 +148,27 @@ func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
 		return parcelPart{}, nil
 	}
 	p := c.parcel
-	if p.isFetched() && p.fetch != m.Fetch || m.Offset < 0 || m.Offset > len(p.casts) {
+	if p.isFetched() && p.fetch != m.Fetch {
 		return parcelPart{}, nil
 	}
+	if m.Offset < 0 || m.Offset > len(p.casts) || m.StateOffset < 0 || m.StateOffset > len(p.state.Data) {
+		return parcelPart{}, nil
+	}
+	state := p.state
+	state.Data = state.Data[m.StateOffset:]
+	if len(state.Data) > partSize {
+		state.Data = state.Data[:partSize]
+		return parcelPart{State: state, More: true}, nil
+	}
 	end := m.Offset
-	for size := 0; end < len(p.casts) && size < partSize; end++ {
+	for size := len(state.Data); end < len(p.casts) && size < partSize; end++ {
 		size += p.casts[end].size()
 	}
 	if end == len(p.casts) {
 		p.fetch, p.fetchedAt = m.Fetch, time.Now()
 		a.markDirty(m.Key)
 	}
-	return parcelPart{p.casts[m.Offset:end], end < len(p.casts)}, nil
+	return parcelPart{state, p.casts[m.Offset:end], end < len(p.casts)}, nil
 }
 
 func (p *parcel) isFetched() bool { return !p.fetchedAt.IsZero() }
@@ -156,53 +183,59 @@ func (a *agent) parcelHolders(key string) (holders []banyan.PID) {
 	return holders
 }
 
-// fetchFrom returns the casts of another node's parcel: all, or none.
-func fetchFrom(ctx context.Context, holder banyan.PID, key string) ([]packedCast, error) {
+// fetchFrom returns the contents of another node's parcel: all, or none.
+func fetchFrom(ctx context.Context, holder banyan.PID, key string) (contents, error) {
 	from, err := banyan.RefOf[*agent](banyan.NodeOf(ctx), holder)
 	if err != nil {
-		return nil, err
+		return contents{}, err
 	}
-	var casts []packedCast
+	var got contents
 	for fetch, failures := rand.Uint64(), 0; ; {
-		part, err := banyan.Call(ctx, from, fetchParcel{key, fetch, len(casts)}, banyan.Timeout(fetchTimeout))
+		next := fetchParcel{key, fetch, len(got.casts), len(got.state.Data)}
+		part, err := banyan.Call(ctx, from, next, banyan.Timeout(fetchTimeout))
 		if err != nil {
 			failures++
 			if failures == fetchTries || errors.Is(err, banyan.ErrNoProcess) || !pace.Sleep(ctx, fetchPause) {
-				return nil, err
+				return contents{}, err
 			}
 			continue
 		}
-		casts = append(casts, part.Casts...)
+		part.State.Data = append(got.state.Data, part.State.Data...)
+		got.state, got.casts = part.State, append(got.casts, part.Casts...)
 		if !part.More {
-			return casts, nil
+			return got, nil
 		}
 	}
 }
 
-func (a *agent) keepParcel(c *child, casts []packedCast) {
-	if len(casts) > 0 {
-		c.parcel = &parcel{casts: casts}
+func (a *agent) keepParcel(c *child, left contents) {
+	if !left.isEmpty() {
+		c.parcel = &parcel{contents: left}
 		a.parcels++
 	}
 }
 
-// takeParcel removes the parcel of a child, and returns its casts unless another node has them.
-func (a *agent) takeParcel(c *child) []packedCast {
+// takeParcel removes the parcel of a child, and returns its contents unless another node has them.
+func (a *agent) takeParcel(c *child) contents {
 	p := c.parcel
 	if p == nil {
-		return nil
+		return contents{}
 	}
 	c.parcel = nil
 	a.parcels--
 	if p.isFetched() {
-		return nil
+		return contents{}
 	}
-	return p.casts
+	return p.contents
 }
 
 func (a *agent) dropParcel(c *child, reason string) {
-	if casts := a.takeParcel(c); len(casts) > 0 {
-		a.log.Error("casts lost: no successor has taken them", "key", c.key, "messages", len(casts), "reason", reason)
+	left := a.takeParcel(c)
+	if len(left.casts) > 0 {
+		a.log.Error("casts lost: no successor has taken them", "key", c.key, "messages", len(left.casts), "reason", reason)
+	}
+	if !left.state.isZero() && a.keys.Get(c.key).Data != nil {
+		a.log.Error("state lost: no successor has taken it", "key", c.key, "reason", reason)
 	}
 }
 

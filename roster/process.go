@@ -28,6 +28,8 @@ const (
 type attempt struct {
 	agent *agent // other goroutines may use only its self and log
 	key   string
+	args  []byte
+	began time.Time
 
 	// Its process and its goroutines use these.
 	self       atomic.Pointer[banyan.Self] // set before the constructor runs
@@ -41,14 +43,26 @@ type attempt struct {
 	left       atomic.Pointer[[]packedCast] // set before a departing process exits
 	ended      atomic.Bool
 
-	inherited []packedCast // it belongs to the start until started
+	stateRefused atomic.Bool // this build cannot decode the inherited state
+
+	// For a key that can be idle.
+	used       atomic.Int64 // a time.Duration since began
+	owes       atomic.Bool  // it has owed a reply at some time since then
+	hasHandled atomic.Bool  // a message that counts
+
+	// These belong to the start until started, and to the agent once it has succeeded.
+	inherited contents
+	state     *movingState // nil if it does not move
+	stateErr  error
 
 	// Only the agent uses these.
-	aborted     bool // abortStart has come first, so the process inherits nothing
-	stop        handover.State
-	withdrawnIn round // valid if withdrawn
-	fenced      bool
-	endedAt     time.Time // valid if ended
+	aborted      bool // abortStart has come first, so the process inherits nothing
+	stop         handover.State
+	withdrawnIn  round // valid if withdrawn
+	fenced       bool
+	hasSuccessor bool      // one has been ready during its stop
+	moved        bool      // valid if ended: it leaves its state
+	endedAt      time.Time // valid if ended
 }
 
 func (t *attempt) pid() banyan.PID {
@@ -69,10 +83,15 @@ func (t *attempt) begin(self *banyan.Self) {
 }
 
 // constructed follows a constructor that has succeeded.
-func (t *attempt) constructed(self *banyan.Self) {
+func (t *attempt) constructed(self *banyan.Self) error {
+	if t.stateErr != nil {
+		return t.stateErr
+	}
+	t.touch()
 	if t.decided.CompareAndSwap(false, true) { // otherwise it is about to exit, and would lose the casts
 		t.inherit(self)
 	}
+	return nil
 }
 
 func (t *attempt) tell(r handover.Report) {
@@ -91,7 +110,7 @@ func (t *attempt) end() {
 
 // start fetches the parcels of a key and runs the constructor, without waiting for either.
 func (a *agent) start(c *child) {
-	t := &attempt{agent: a, key: c.key, inherited: a.takeParcel(c)}
+	t := &attempt{agent: a, key: c.key, args: c.args, began: time.Now(), inherited: a.takeParcel(c)}
 	c.attempt = t
 	c.interrupted = false
 	c.killAt = time.Time{}
@@ -99,15 +118,19 @@ func (a *agent) start(c *child) {
 	spec := a.decl.child(c.key, c.args, t)
 	holders := a.parcelHolders(c.key)
 	onCrash := banyan.OnCrash(func(r banyan.CrashReport) { t.crash.Store(&r) })
+	opts := []banyan.SpawnOption{banyan.Linked(), banyan.Supervised(&c.seen), onCrash}
+	if a.decl.idle > 0 {
+		opts = append(opts, hooks.OnUse(t.noteUse))
+	}
 	a.self.Go(func(ctx context.Context) error {
 		for _, holder := range holders {
-			casts, err := fetchFrom(ctx, holder, t.key)
+			fetched, err := fetchFrom(ctx, holder, t.key)
 			if err != nil {
-				a.log.Error("casts lost: the previous node does not answer", "key", t.key, "error", err)
+				a.log.Error("state and casts lost: the previous node does not answer", "key", t.key, "error", err)
 			}
-			t.inherited = append(t.inherited, casts...)
+			t.inherited.add(fetched)
 		}
-		_, err := spec.Start(a.self, banyan.Linked(), banyan.Supervised(&c.seen), onCrash)
+		_, err := spec.Start(a.self, opts...)
 		t.failed.Store(err != nil)
 		hooks.Do(a.self, func() { a.started(c, err) })
 		return nil
@@ -154,10 +177,14 @@ func (a *agent) started(c *child, err error) {
 	a.markDirty(c.key)
 	t := c.attempt
 	if err != nil || t.aborted {
-		a.keepParcel(c, t.inherited)
+		unused := t.inherited
+		if t.stateRefused.Load() {
+			unused.state = packedState{}
+		}
+		a.keepParcel(c, unused)
 	}
 	if err == nil { // after a timeout, the constructor may still read them
-		t.inherited = nil
+		t.inherited = contents{}
 	} else {
 		t.end()
 	}
@@ -187,14 +214,20 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	a.markDirty(c.key)
 	c.attempt.end()
 	if left := c.attempt.left.Swap(nil); left != nil {
-		a.keepParcel(c, *left)
+		a.keepParcel(c, contents{casts: *left})
 	}
 	if c.attempt.stop.Phase <= handover.Quieting && !c.abandoned {
 		a.failed(c, reason)
 		return
 	}
-	if report := c.attempt.crash.Load(); report != nil {
+	t := c.attempt
+	report := t.crash.Load()
+	if report != nil {
 		report.Log(a.log.With("key", c.key), "it was stopping")
+	}
+	t.moved = t.hasSuccessor && report == nil && errors.Is(reason, ErrMoved)
+	if t.stop.Expiring {
+		a.removeUnused(c)
 	}
 	a.enter(c, claimed, time.Now()) // it is released when its goroutines have returned
 }
@@ -215,6 +248,7 @@ func (a *agent) failed(c *child, reason error) {
 		c.notBefore = now.Add(restart.Jitter(c.delay))
 	}
 	a.enter(c, claimed, now)
+	a.removeIfFailsUnused(c, now)
 
 	if report == nil && (!banyan.Abnormal(reason) || errors.Is(reason, banyan.ErrNodeStopped)) {
 		return
@@ -238,63 +272,6 @@ func (a *agent) kill(c *child) {
 		a.log.Error("process killed: it did not stop in time", "key", c.key, "shutdown", a.decl.shutdown)
 	}
 	_ = banyan.SendExit(a.self, c.attempt.pid(), banyan.ErrKill) // it may have exited
-}
-
-// stopAll stops all processes at once, as a supervisor does, and waits for them. It tells the peers of each exit, and
-// keeps sending heartbeats, so that they start no key too early.
-func (a *agent) stopAll() {
-	a.status = status{Joined: true, Draining: true, Stopping: true, Weight: a.status.Weight}
-	deadline := time.Now().Add(a.decl.shutdown)
-	for polls := 0; len(a.children) > 0; polls++ {
-		late := !time.Now().Before(deadline)
-		for key, c := range a.children {
-			if a.interrupt(c, late) {
-				delete(a.children, key)
-			}
-			a.announceRun(c)
-		}
-		a.announce = polls%int(tickInterval/stopPoll) == 0
-		for _, p := range a.peers {
-			p.congested = false
-		}
-		a.sendUpdates()
-		if len(a.children) > 0 {
-			time.Sleep(stopPoll)
-		}
-	}
-}
-
-// interrupt sends a process one exit signal, and kills it if it is late. It reports whether the child is done.
-func (a *agent) interrupt(c *child, late bool) (done bool) {
-	const stopped = "the roster has stopped without a drain"
-	a.dropParcel(c, stopped)
-	if c.phase >= starting && !c.attempt.failed.Load() {
-		c.phase = stopping
-		c.attempt.released.Open()
-		pid := c.attempt.pid() // zero if the constructor has yet to begin; the link then stops it
-		_, alive := a.node.Info(pid)
-		if alive && late {
-			a.kill(c)
-		} else if alive && !c.interrupted {
-			c.interrupted = true
-			_ = banyan.SendExit(a.self, pid, banyan.ErrShutdown) // it may have exited
-		}
-		if !late && (alive || pid.IsZero()) {
-			return false
-		}
-	}
-	if t := c.attempt; t != nil {
-		if !late && t.goroutines.Load() > 0 {
-			return false
-		}
-		if left := t.left.Swap(nil); left != nil {
-			a.keepParcel(c, *left)
-			a.dropParcel(c, stopped)
-		}
-	}
-	c.phase, c.ready = idle, false
-	c.forgetFailures()
-	return true
 }
 
 // shutdownOf returns how long a child may take to stop. It is 0 for supervisor.Kill.

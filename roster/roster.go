@@ -45,7 +45,8 @@ func RunTwiceInPartition() supervisor.ChildOption { return bothSides{supervisor.
 type bothSides struct{ supervisor.ChildOption }
 
 // New declares a roster. All nodes must use the same name for it. start is the constructor of a key's process. It runs
-// at each start, restart and move, and has 30 seconds unless [banyan.StartTimeout] sets another limit.
+// at each start, restart and move, and has 30 seconds unless [banyan.StartTimeout] sets another limit. Each process
+// begins with what start returns: to continue from the state of the process before a move, call [Inherit] in it.
 //
 // The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade. The
 // options apply to each process, and may be [supervisor.Backoff], [supervisor.Shutdown] and [supervisor.With].
@@ -64,9 +65,14 @@ func New[S, A any](
 			if err != nil {
 				return state, err
 			}
+			constructing.Store(self, t)
+			defer constructing.Delete(self)
 			state, err = start(ctx, self, key, args)
+			if err == nil && r.d.stateType != nil {
+				err = t.inheritState(reflect.ValueOf(state))
+			}
 			if err == nil {
-				t.constructed(self)
+				err = t.constructed(self)
 			}
 			return state, err
 		}, opts...)

@@ -14,10 +14,12 @@ import (
 // This file gives package handover its facts, and applies its decisions.
 
 // goal returns what should become of a process.
-func (a *agent) goal(c *child, args []byte, s survey) handover.Goal {
+func (a *agent) goal(c *child, args []byte, s survey, now time.Time) handover.Goal {
 	switch {
-	case !bytes.Equal(c.args, args):
+	case c.superseded || !bytes.Equal(c.args, args):
 		return handover.Retire
+	case c.attempt.stop.Phase == handover.Serving && a.isIdle(c, now):
+		return handover.Expire
 	case s.owner == a.view.self || !s.ownerRun.Held:
 		return handover.Stay
 	case !s.ownerRun.PID.IsZero(): // this one is a duplicate
@@ -31,12 +33,14 @@ func (a *agent) goal(c *child, args []byte, s survey) handover.Goal {
 }
 
 // exitReason returns the reason for a process that is told to stop now.
-func exitReason(c *child, args []byte) error {
+func exitReason(c *child, args []byte, goal handover.Goal) error {
 	switch {
-	case args == nil:
+	case args == nil || goal == handover.Expire:
 		return banyan.Shutdown(ErrRemoved)
 	case !bytes.Equal(c.args, args):
 		return banyan.ErrShutdown
+	case c.superseded: // it has been added again
+		return banyan.Shutdown(ErrRemoved)
 	}
 	return banyan.Shutdown(ErrMoved)
 }
@@ -45,6 +49,7 @@ func exitReason(c *child, args []byte) error {
 func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now time.Time) {
 	t := c.attempt
 	self := t.self.Load()
+	t.hasSuccessor = t.hasSuccessor || goal == handover.Move
 	for {
 		info, _ := a.node.Info(t.pid()) // if it has exited, its Exit follows
 		var step handover.Step
@@ -66,7 +71,10 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 			}
 			return
 		case handover.Depart:
-			hooks.Depart(self, reason, courier{t})
+			hooks.Depart(self, reason, courier{t, t.stop.Expiring})
+		case handover.Resume:
+			t.report.Store(uint32(handover.Nothing))
+			t.touch() // a message is waiting, or has just been handled
 		case handover.Withdraw:
 			t.withdrawn.Store(true)
 			a.enter(c, stopping, now)
@@ -97,6 +105,10 @@ func (a *agent) lingers(c *child, now time.Time) bool {
 	if t == nil {
 		return false
 	}
+	if t.moved && t.state != nil && t.goroutines.Load() == 0 && !c.superseded && !c.abandoned {
+		a.packState(c, t.state)
+		t.state = nil
+	}
 	if left := t.goroutines.Load(); left > 0 && a.decl.shutdown > 0 {
 		limit := a.decl.shutdown
 		if t.failed.Load() {
@@ -107,18 +119,24 @@ func (a *agent) lingers(c *child, now time.Time) bool {
 			return true
 		}
 		a.log.Error("goroutines did not stop in time: return when the context of Self.Go is done",
-			"key", c.key, "goroutines", left, "shutdown", a.decl.shutdown)
+			"key", c.key, "goroutines", left, "shutdown", a.decl.shutdown, "state_lost", t.moved && t.state != nil)
 	}
 	c.attempt = nil
 	return false
 }
 
 // courier follows the departure of a process. Its methods run in that process.
-type courier struct{ *attempt }
+type courier struct {
+	*attempt
+	expires bool // it stops only if it is still idle
+}
 
 func (c courier) Accepts(casts []banyan.Leftover) bool {
 	if c.withdrawn.Load() { // its successor no longer wants them
 		return false
+	}
+	if c.expires {
+		return len(casts) == 0 && c.isIdle(time.Now())
 	}
 	_, err := pack(casts)
 	return err == nil

@@ -68,16 +68,23 @@ func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
 		return nil, err
 	}
 	for _, e := range edits {
-		w.changes = append(w.changes, a.keys.Put(e.Key, e.New))
-		a.keyChanged(e.Key)
+		w.changes = append(w.changes, a.put(e.Key, e.New))
 	}
-	a.changes = append(a.changes, w.changes...)
 	a.announce = true
 	a.flushSoon()
 	w.deadline, _ = self.Deadline()
 	w.reply = banyan.Defer[[]string](self)
 	a.writes = append(a.writes, w)
 	return nil, nil
+}
+
+// put sets the arguments of a key, or removes it if they are nil. The next flush tells the peers.
+func (a *agent) put(key string, args []byte) replica.Change {
+	change := a.keys.Put(key, args)
+	a.changes = append(a.changes, change)
+	a.announce = true
+	a.keyChanged(key)
+	return change
 }
 
 // replaced reports whether pid is a process of a key that now belongs to another process, or will.

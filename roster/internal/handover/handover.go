@@ -19,6 +19,7 @@ const (
 	Stay   Goal = iota
 	Move        // its successor is ready, and can inherit its casts
 	Retire      // it must stop, and has no such successor
+	Expire      // it seems to be idle, and stops if it still is after its current turn
 )
 
 // Phase is how far a stop has got.
@@ -55,6 +56,7 @@ type Action uint8
 const (
 	Wait     Action = iota // until a fact changes, or until Step.Until
 	Depart                 // stop it after its current turn, and park it after Terminate
+	Resume                 // it keeps serving: forget its report
 	Withdraw               // stop publishing its PID, and begin the fence
 	Mark                   // queue a mark behind its backlog
 	Stop                   // queue a request to stop
@@ -89,6 +91,7 @@ type State struct {
 	Handled   uint64    // at Since
 	Withdrawn bool
 	Quieted   bool // it has been through Quieting
+	Expiring  bool // it stops because it is idle
 }
 
 // Next returns the next state, and what to do.
@@ -141,6 +144,9 @@ func (s State) begin(f Facts) (State, Step) {
 	switch {
 	case f.Goal == Stay:
 		return s, Step{}
+	case f.Goal == Expire:
+		s.Expiring = true
+		return s.enter(Finishing, f), Step{Action: Depart}
 	case f.Shutdown == 0:
 		return s.enter(Killed, f), Step{Action: Kill}
 	case f.Goal == Move:
@@ -170,7 +176,10 @@ func (s State) quiet(f Facts) (State, Step) {
 
 func (s State) finish(f Facts) (State, Step) {
 	switch {
+	case f.Report == Declined && s.Expiring && !s.Withdrawn:
+		return State{}, Step{Action: Resume}
 	case f.Report == Declined:
+		s.Expiring = false
 		return s.enter(Fencing, f).Next(f)
 	case f.Urgent || s.Withdrawn:
 		return s.killIfLate(f)

@@ -23,6 +23,8 @@ func TestNext(t *testing.T) {
 	}{
 		"stays":                   {State{}, 0, Facts{}, Serving, Wait, 0},
 		"moves":                   {State{}, 0, Facts{Goal: Move}, Finishing, Depart, 0},
+		"expires":                 {State{}, 0, Facts{Goal: Expire}, Finishing, Depart, 0},
+		"is in use after all":     {State{Phase: Finishing, Expiring: true}, 0, Facts{Report: Declined}, Serving, Resume, 0},
 		"retires":                 {State{}, 0, Facts{Goal: Retire}, Fencing, Withdraw, 0},
 		"serves while it owes":    {State{}, 0, Facts{Goal: Move, Owed: 1}, Quieting, Wait, ReplyPoll},
 		"long poll":               {published(Quieting), shutdown, Facts{Goal: Move, Owed: 1}, Finishing, Depart, 0},
