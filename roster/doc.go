@@ -2,9 +2,20 @@
 
 // Package roster runs a changing set of named processes, spread over the nodes of a cluster. It needs no database.
 //
-// # Declare a roster
+// # Start keys on demand
 //
-// The constructor receives a key and its arguments, and returns the state of the key's process:
+// A key of [OnDemand] starts at its first message, and is removed when it has been idle. Its state moves with it.
+// [Singleton] declares one such process that always runs.
+//
+//	var rooms = roster.OnDemand("rooms", newRoom, time.Minute)
+//
+//	tree := supervisor.New("top", supervisor.OneForOne, rooms.Spec()) // on every node
+//	score, err := banyan.Call(ctx, rooms.Of("lobby"), Move{Player: "ann"})
+//
+// # Run a list of keys
+//
+// With [New], the program adds and removes the keys. The constructor receives a key and its arguments, and returns the
+// state of the key's process:
 //
 //	type Source struct{ URL string } // the arguments of a key
 //	type Feed struct{ Source }       // the state of its process
@@ -35,7 +46,7 @@
 //
 // Each key runs on one node, which restarts it when it exits. The keys of a node that dies start on the others. A node
 // that joins gets its share, and no other key moves. A node that drains hands its keys over. Queued calls and casts
-// follow a key that moves, and Terminate gets [ErrMoved]. A process has a new state after each start.
+// follow a key that moves, and Terminate gets [ErrMoved]. Its state can follow too: see [Inherit].
 //
 // # A node that is cut off gives way
 //

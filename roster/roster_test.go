@@ -212,7 +212,7 @@ func TestKeysLeaveNodeOnWhichTheyKeepFailing(t *testing.T) {
 		starts := w.startsOn("a@sim")
 		w.setConstructor(nil)
 		pass(time.Minute)
-		if w.runningOn("a@sim") > 0 || w.startsOn("a@sim") != starts || !slices.Contains(w.warnings(), "process failed to start") {
+		if w.runningOn("a@sim") > 0 || w.startsOn("a@sim") != starts || !w.hasWarning("process failed to start") {
 			w.t.Errorf("a has tried again, or has not logged its failures: %q", w.warnings())
 		}
 		pass(10 * time.Minute)

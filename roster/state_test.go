@@ -115,9 +115,13 @@ func ask[S, R any, Q banyan.Query[S, R]](w *world, node string, to banyan.Dest[S
 	return reply
 }
 
+func (w *world) hasWarning(text string) bool {
+	return slices.ContainsFunc(w.warnings(), func(line string) bool { return strings.Contains(line, text) })
+}
+
 func (w *world) expectWarning(text string) {
 	w.t.Helper()
-	if !slices.ContainsFunc(w.warnings(), func(line string) bool { return strings.Contains(line, text) }) {
+	if !w.hasWarning(text) {
 		w.t.Errorf("no warning has %q: %q", text, w.warnings())
 	}
 }
@@ -221,7 +225,7 @@ func TestStateThatCannotMoveIsReported(t *testing.T) {
 			w.check(err)
 		}
 		w.expectWarning("state lost: it cannot be encoded")
-		w.expectWarning("process failed to start")
+		w.expectWarning("state lost: this build cannot decode")
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -131,7 +132,13 @@ func (w *world) record(_ string, r slog.Record) bool {
 	if r.Level >= slog.LevelWarn {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.logs = append(w.logs, r.Message)
+		line := r.Message
+		for attr := range r.Attrs {
+			if attr.Key == "reason" && strings.HasPrefix(r.Message, "process") { // of a crash
+				line += ": " + attr.Value.String()
+			}
+		}
+		w.logs = append(w.logs, line)
 	}
 	return testing.Verbose() && r.Level >= slog.LevelWarn
 }
