@@ -3,6 +3,7 @@
 package roster_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -314,6 +315,21 @@ var bugs = inject.Switched{
 		Correct: "left > 0 &&",
 		Broken:  "left > 0 && !BUG &&",
 	},
+	"leave the state behind": {
+		File:    "roster/state.go",
+		Correct: "if err == nil && c.attempt == t",
+		Broken:  "if !BUG && err == nil && c.attempt == t",
+	},
+	"drop the fields of another build": {
+		File:    "roster/state.go",
+		Correct: "if errors.Is(err, codec.ErrAmbiguous) {",
+		Broken:  "if BUG || errors.Is(err, codec.ErrAmbiguous) {",
+	},
+	"remove an idle key that has casts": {
+		File:    "roster/demand.go",
+		Correct: "|| c.parcel != nil &&",
+		Broken:  "|| !BUG && c.parcel != nil &&",
+	},
 	"never drop a missing node": {
 		File:    "roster/view.go",
 		Correct: "return elected &&",
@@ -336,14 +352,19 @@ var bugs = inject.Switched{
 	},
 }
 
+// finders has the test that must find the bugs of a file, unless that is TestHistories.
+var finders = map[string]string{
+	"roster/stop.go":   "TestHandoverHistories",
+	"roster/parcel.go": "TestHandoverHistories",
+	"roster/state.go":  "TestFaultHistories",
+	"roster/demand.go": "TestMessagesRaceWithIdleStops",
+}
+
 func TestHistoriesFindInjectedBugs(t *testing.T) {
 	needs.Time(t)
 	binary := bugs.Compile(t)
 	for name, bug := range bugs {
-		test := "TestHistories"
-		if bug.File == "roster/stop.go" || bug.File == "roster/parcel.go" {
-			test = "TestHandoverHistories"
-		}
+		test := cmp.Or(finders[bug.File], "TestHistories")
 		run := exec.Command(binary, "-test.run", "^"+test+"$", "-test.failfast", "-seeds", "100")
 		run.Env = append(os.Environ(), inject.Switch(name))
 		if out, _ := run.CombinedOutput(); !strings.Contains(string(out), "--- FAIL: "+test+"/") {
