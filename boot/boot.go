@@ -80,6 +80,7 @@ func (c Config) start(ctx context.Context, name string, port int) (*cluster.Clus
 	if err != nil {
 		return nil, err
 	}
+	membership.File = memberFile(membership.Cluster, name)
 	epmdPort, err := c.epmdPort()
 	if err != nil {
 		return nil, err

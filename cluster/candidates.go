@@ -32,6 +32,7 @@ type candidate struct {
 	found uint64 // when it was found last, by count
 	fails int    // in a row
 	local bool   // it is never tried: see ofOneLink
+	seed  bool   // it is in a list, unlike an address that a running node has announced
 }
 
 func newCandidates() *candidates { return &candidates{of: map[string]*candidate{}} }
@@ -64,6 +65,27 @@ func (k *candidates) add(addr string) (added, local bool) {
 func ofOneLink(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return err == nil && (ip.Zone() != "" || ip.Is6() && ip.IsLinkLocalUnicast())
+}
+
+// markSeed notes that a list has an address.
+func (k *candidates) markSeed(addr string) {
+	if _, _, err := net.SplitHostPort(addr); err != nil {
+		addr = net.JoinHostPort(addr, defaultPort)
+	}
+	if c := k.of[addr]; c != nil {
+		c.seed = true
+	}
+}
+
+// seeds returns the addresses of markSeed.
+func (k *candidates) seeds() map[string]bool {
+	seeds := map[string]bool{}
+	for addr, c := range k.of {
+		if c.seed {
+			seeds[addr] = true
+		}
+	}
+	return seeds
 }
 
 func (k *candidates) dropOldest() {

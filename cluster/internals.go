@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"syscall"
@@ -40,8 +41,8 @@ func (internals) Exited(ctx context.Context, c *Cluster, pid banyan.PID) bool {
 }
 
 // Unreached returns addresses at which the rest of the cluster may be running, if this node reaches no member. They are
-// those of its members and of Config.File. With seeds they are also the discovered ones, unless this node is among
-// them, and so may be the first.
+// those of its members and of Config.File. With seeds they are also the discovered ones, unless this node may be the
+// first.
 func (internals) Unreached(ctx context.Context, c *Cluster, seeds bool) []string {
 	var addrs []string
 	for m := range c.Members() {
@@ -78,22 +79,49 @@ func (internals) Unreached(ctx context.Context, c *Cluster, seeds bool) []string
 	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == "" })
 }
 
-// foreignSeeds returns the discovered addresses, or none if this node's own is among them.
+// MemberFile returns Config.File.
+func (internals) MemberFile(c *Cluster) string { return c.cfg.File }
+
+// noteSeeds follows found.
+func (c *Cluster) noteSeeds(d Discovery, addrs []string) {
+	if _, announces := d.(Announcer); announces { // its addresses are of nodes that have run
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, addr := range addrs {
+		c.known.markSeed(addr)
+	}
+}
+
+// foreignSeeds returns the discovered addresses, or none if this node is the first seed. Of nodes that share a list,
+// one must be able to start before the hosts of the others are up. That is the one with the lowest address.
 func (c *Cluster) foreignSeeds(ctx context.Context) (addrs []string) {
 	c.mu.Lock()
 	seeds := slices.Sorted(maps.Keys(c.known.of))
+	listed := c.known.seeds()
 	c.mu.Unlock()
-	if slices.Contains(seeds, c.g.Addr()) {
-		return nil
-	}
+	own := c.g.Addr()
+	isSeed := listed[own]
 	for _, seed := range seeds[:min(len(seeds), maxAddresses)] {
-		list, own, _ := c.addresses(ctx, seed) // a name that does not resolve has no node
-		if own {
-			return nil
-		}
+		list, hasOwn, _ := c.addresses(ctx, seed) // a name that does not resolve has no node
+		isSeed = isSeed || hasOwn && listed[seed]
 		addrs = append(addrs, list...)
 	}
-	return addrs
+	if isSeed && !slices.ContainsFunc(addrs, func(addr string) bool { return isLower(addr, own) }) {
+		return nil
+	}
+	return slices.DeleteFunc(addrs, func(addr string) bool { return addr == own })
+}
+
+// isLower orders addresses by their numbers, so that 10.0.0.9 precedes 10.0.0.10.
+func isLower(a, b string) bool {
+	x, errX := netip.ParseAddrPort(a)
+	y, errY := netip.ParseAddrPort(b)
+	if errX != nil || errY != nil {
+		return a < b
+	}
+	return x.Compare(y) < 0
 }
 
 // vacant reports whether it is certain that no other node of this cluster listens at an address.

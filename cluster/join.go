@@ -51,6 +51,7 @@ func (c *Cluster) runDiscovery(d Discovery) {
 		defer answered()
 		return d.Discover(c.ctx, func(addrs []string) {
 			c.found(addrs)
+			c.noteSeeds(d, addrs)
 			answered()
 		})
 	})
