@@ -30,6 +30,7 @@ type relations struct {
 	formerGate   gate              // replaces gate once the process has been killed
 	interrupted  bool              // user code has seen an exit signal
 	exposed      bool              // see expose
+	requestStops bool              // see RequestStops
 	leave        func([]Leftover)  // see Leftovers
 	idleStop     *idleStop
 	departure    *departure
@@ -506,6 +507,9 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 	if how == exitSignal && reason == ErrKill {
 		p.mu.Unlock()
 		p.kill(ErrKilled)
+		return
+	}
+	if p.requestStop(from, how) {
 		return
 	}
 	if p.trap && how != exitStop && !p.fromParent(from) {

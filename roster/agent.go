@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/repeated"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
@@ -31,6 +32,7 @@ import (
 //     with the state (state.go).
 //  3. sendUpdates tells the peers (update.go).
 //  4. Writes that all peers have applied are answered (write.go).
+//  5. An agent that has been asked to stop exits if it has nothing left (shutdown.go).
 
 var hooks = friend.Of[banyan.Node]()
 
@@ -63,6 +65,7 @@ type agent struct {
 	givingWay     bool                       // see giveway.go
 	ousted        map[banyan.Atom]banyan.PID // agents that this one has dropped, until they have been told
 	search        search
+	shutdown      shutdown
 
 	round    round // the next flush, or the current one
 	flushing bool  // it has been scheduled
@@ -89,6 +92,8 @@ type agent struct {
 
 	tickQueued atomic.Bool // so that a stall of the agent counts as one tick
 
+	reservations map[digest]*reservation
+
 	writes []*write        // oldest first
 	drains []*banyan.Latch // opened when no key is left to hand over
 }
@@ -114,6 +119,8 @@ func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 		runs:     map[string]run{},
 		children: map[string]*child{},
 		byPID:    map[banyan.PID]*child{},
+
+		reservations: map[digest]*reservation{},
 	}
 	var demand func(context.Context, string) error
 	if d.onDemand {
@@ -127,6 +134,8 @@ func startAgent(self *banyan.Self, d *declaration) (*agent, error) {
 		}
 	}
 	self.MonitorNodes(true)
+	hooks.RequestStops(self)
+	a.dir.stopHook.Do(func() { handOverAtStop(node, d.processName()) })
 	self.Go(doze.Of(node).Repeat(tickInterval, func(context.Context) {
 		if !a.tickQueued.Swap(true) {
 			hooks.Do(self, a.tick)
@@ -163,6 +172,9 @@ func (a *agent) Info(_ *banyan.Self, m any) error {
 	case banyan.Down:
 		a.probeReturned(m.Monitor)
 		a.peerDown(m)
+	case turn.StopRequest:
+		a.shutdown.exits = true
+		a.beginShutdown()
 	case banyan.Exit:
 		a.exited(m.From, cmp.Or(m.Reason, banyan.ErrNormal))
 	}
@@ -175,6 +187,7 @@ func (a *agent) tick() {
 	a.tickPeers()
 	a.checkNodes()
 	a.expireWrites(time.Now())
+	a.expireReservations(time.Now())
 	if a.settled {
 		a.unsettledFor = 0
 		return
@@ -211,6 +224,7 @@ func (a *agent) keyChanged(key string) {
 func (a *agent) flush() {
 	a.flushing = false
 	a.settle(time.Now())
+	a.checkSuccessors(time.Now())
 	a.addSingleton()
 	a.completeFences()
 	a.reconcileAll(time.Now())
@@ -221,6 +235,7 @@ func (a *agent) flush() {
 	if a.held+a.parcels == 0 || a.obstacle() == errAllDraining || !a.status.Draining {
 		a.releaseDrains()
 	}
+	a.finishShutdown()
 }
 
 // awaitHandover delays a drain until other nodes have claimed the keys, and have the casts of the local processes.

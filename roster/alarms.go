@@ -26,7 +26,8 @@ func (d *directory) readings(on string) (list []alarmhook.Reading) {
 	if d.agent.IsZero() {
 		return nil
 	}
-	if d.obstacle != nil && d.obstacle != errAllDraining && time.Since(d.obstacleSince) >= obstacleAlarm {
+	intended := d.obstacle == errAllDraining || d.obstacle == errStopped
+	if d.obstacle != nil && !intended && time.Since(d.obstacleSince) >= obstacleAlarm {
 		list = append(list, alarmhook.Reading{
 			Kind:   "roster is blocked",
 			On:     on,

@@ -55,6 +55,7 @@ type child struct {
 	counted     bool      // it is in agent.starting
 	interrupted bool      // its process has been sent an exit signal
 	killAt      time.Time // valid if its start was interrupted
+	final       bool      // it was started during the agent's shutdown, only to handle its parcel
 	parcel      *parcel   // nil unless a state or casts wait for the next process
 
 	// Valid with attempt: the key has been removed or changed since the start, and it was stopped at once.
@@ -108,12 +109,16 @@ func (a *agent) allRuns() map[string]run {
 }
 
 func (a *agent) survey(key string) survey {
-	return surveyOf(key, a.view.self, a.sites, func(node banyan.Atom) run {
+	s := surveyOf(key, a.view.self, a.sites, func(node banyan.Atom) run {
 		if node == a.view.self {
 			return a.children[key].run()
 		}
 		return a.peers[node].runs[key]
 	})
+	if a.takesBack(a.children[key], s) {
+		s.owner, s.ownerRun = a.view.self, run{}
+	}
+	return s
 }
 
 func (a *agent) reconcileAll(now time.Time) {
@@ -193,7 +198,7 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		if c.failures > 0 {
 			a.wakeAt(c, c.since.Add(pardonAfter))
 		}
-		return a.expireParcel(c, args, s, now)
+		return a.expireParcel(c, args, s, now) || a.abandonParcel(c, s, now)
 	case claimed:
 		if a.lingers(c, now) {
 			return false
@@ -204,7 +209,7 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			return true
 		}
 		ownerTakesIt := s.owner != "" && (a.settled || s.ownerRun.Held || !c.granted) // in a minority it could not
-		if outdated || !mine && ownerTakesIt {
+		if outdated || !mine && (ownerTakesIt || a.shutdown.begun) {
 			a.enter(c, idle, now)
 			return true
 		}
@@ -217,13 +222,13 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 	case starting:
 		if now.Sub(c.since) >= slowStart {
 			a.uncount(c)
-			if unwanted || c.interrupted {
+			if unwanted || c.interrupted || a.startIsUseless(c, s, now) {
 				a.abortStart(c, now)
 			}
 		}
 	case running:
 		if goal := a.goal(c, args, s, now); goal != handover.Stay || c.attempt.stop.Phase != handover.Serving {
-			a.continueStop(c, goal, exitReason(c, args, goal), now)
+			a.continueStop(c, goal, a.exitReason(c, args, s, goal), now)
 			if c.phase != running || c.attempt.stop.Phase != handover.Serving {
 				return c.phase != running
 			}
@@ -240,7 +245,7 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		}
 	case stopping:
 		goal := a.goal(c, args, s, now)
-		a.continueStop(c, goal, exitReason(c, args, goal), now)
+		a.continueStop(c, goal, a.exitReason(c, args, s, goal), now)
 	}
 	return false
 }
@@ -284,7 +289,7 @@ func (a *agent) startWhenDue(c *child, heldElsewhere bool, now time.Time) {
 			a.queued = append(a.queued, c)
 		}
 	case !heldElsewhere:
-		c.granted = true
+		c.granted, c.final = true, a.shutdown.begun
 		c.superseded, c.abandoned = false, false
 		a.enter(c, starting, now)
 		a.start(c)

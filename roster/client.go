@@ -3,10 +3,12 @@
 package roster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/banyan-go/banyan"
 )
@@ -49,16 +51,42 @@ func (d *declaration) write(ctx context.Context, m applyEdits) (conflicts []stri
 }
 
 // writeOnOneNode is write for edits that all nodes make at the same time. If each applied them, the roster would keep a
-// value from each. The edits must be safe to repeat.
+// value from each. The edits must be safe to repeat. See reserve.go.
 func (d *declaration) writeOnOneNode(ctx context.Context, m applyEdits) (conflicts []string, err error) {
-	node := banyan.NodeOf(ctx)
-	if writer, obstacle := directoryOf(node, d.name).state(); writer != node.Name() && obstacle == nil {
-		conflicts, err = banyan.Call(ctx, banyan.At[*agent](d.processName(), writer), m)
+	writer, obstacle := directoryOf(banyan.NodeOf(ctx), d.name).state()
+	if obstacle != nil {
+		return d.write(ctx, m)
+	}
+	to := banyan.At[*agent](d.processName(), writer)
+	m.Digest = digestOf(m.Edits)
+	if _, err := banyan.Call(ctx, to, applyEdits{Digest: m.Digest, Reserves: true}); err != nil {
+		return d.write(ctx, m)
+	}
+	if m.Edits, err = d.omitApplied(ctx, m.Edits); err != nil {
+		return nil, err
+	}
+	if writer != banyan.NodeOf(ctx).Name() {
+		conflicts, err = banyan.Call(ctx, to, m)
 		if err == nil {
 			return conflicts, nil
 		}
 	}
 	return d.write(ctx, m)
+}
+
+// omitApplied returns the edits whose result this node does not have yet.
+func (d *declaration) omitApplied(ctx context.Context, edits []edit) ([]edit, error) {
+	current, err := d.snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(edits, func(e edit) bool {
+		args := current[e.Key].args
+		if args == nil || e.New == nil {
+			return args == nil && e.New == nil
+		}
+		return !bytes.Equal(args, e.Old) && d.same(args, e.New)
+	}), nil
 }
 
 func (d *declaration) add(ctx context.Context, key string, args reflect.Value) error {

@@ -61,6 +61,8 @@ type directory struct {
 	withdrawn     []withdrawal
 	kept          *replica.Map // from the last agent, if it has stopped in order
 
+	stopHook sync.Once // registers handOverAtStop, which keeps its place among the node's hooks across restarts
+
 	demand func(ctx context.Context, key string) error // of the last agent; nil unless a message adds its key
 }
 
@@ -118,6 +120,9 @@ func (d *directory) setState(joined bool, writer banyan.Atom, obstacle error) {
 	defer d.mu.Unlock()
 	if d.obstacle == nil {
 		d.obstacleSince = time.Now()
+	}
+	if obstacle == errStopped && d.obstacle != errStopped {
+		d.wakeAll()
 	}
 	d.joined, d.writer, d.obstacle = joined, writer, obstacle
 	if joined {
@@ -257,6 +262,8 @@ func (d *directory) find(ctx context.Context, key string, tried []banyan.PID) (b
 			return banyan.PID{}, ErrNotFound
 		case l.hopeless:
 			return banyan.PID{}, fmt.Errorf("it keeps failing on all nodes, last %s", l.failure)
+		case l.pid.IsZero() && d.obstacle == errStopped: // no node will start it, and the caller may delay the stop
+			return banyan.PID{}, errStopped
 		case l.pid.IsZero():
 		case !slices.Contains(tried, l.pid), waited && !l.gone: // its connection may have returned
 			return l.pid, nil

@@ -5,6 +5,7 @@ package roster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"syscall"
 	"time"
 
@@ -131,18 +132,34 @@ type search struct {
 	running   bool
 	done      bool     // there is a result
 	unreached []string // addresses at which other nodes may be running
+
+	silent []banyan.Atom // members that are up, and have not said whether they run the roster
 }
 
 // mayBegin reports whether this node may join with the peers that it has.
 func (a *agent) mayBegin() bool {
 	if a.status.Joined || a.members == nil || len(a.names((*peer).present)) > 0 {
-		a.search.done, a.search.unreached = false, nil
+		a.search.done, a.search.unreached, a.search.silent = false, nil, nil
 		return true
+	}
+	a.search.silent = a.names(func(p *peer) bool { return p.state == greeting })
+	if len(a.search.silent) > 0 { // each will answer, or become suspect and be searched for
+		a.search.done, a.search.unreached = false, nil
+		return false
 	}
 	if !a.search.running && (!a.search.done || a.ticked) {
 		a.startSearch()
 	}
 	return a.search.done && len(a.search.unreached) == 0
+}
+
+func (a *agent) errAlone() error {
+	remedy := `run "banyan node forget" for each`
+	if file := clusterHooks.MemberFile(a.members); file != "" {
+		remedy += ", or restart this node after deleting " + file
+	}
+	return fmt.Errorf("this node is alone, and nodes at %v may have the keys: restore the network or start them; "+
+		"if they are gone for good, %s", a.search.unreached, remedy)
 }
 
 func (a *agent) startSearch() {

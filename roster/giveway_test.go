@@ -175,16 +175,23 @@ func TestTwoNodesWithoutMembershipSurviveAKill(t *testing.T) {
 }
 
 func TestNodeThatRestartsAloneClaimsNothing(t *testing.T) {
-	for _, evidence := range []string{"seeds", "file", "none"} {
+	for _, evidence := range []string{"seeds", "shared seeds", "seeds and own announcement", "file", "none"} {
 		t.Run(evidence, func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "members")
+			dir := t.TempDir()
+			file := filepath.Join(dir, "members")
 			simulate(t, 1, three[:2], func(w *world) {
+				restarted := false
 				w.configure = func(c *cluster.Config) {
 					switch evidence {
 					case "seeds":
 						c.Discovery = []cluster.Discovery{discover.Static(w.nodes["a@sim"].members.Addr())}
+					case "seeds and own announcement": // as under package boot
+						c.Discovery = []cluster.Discovery{discover.Static(w.nodes["a@sim"].members.Addr()), discover.Dir(dir)}
 					case "file":
 						c.File = file
+					}
+					if restarted && (evidence == "file" || evidence == "none") {
+						c.Discovery = []cluster.Discovery{discover.Static(c.Listen)}
 					}
 				}
 				w.join("c@sim")
@@ -193,6 +200,7 @@ func TestNodeThatRestartsAloneClaimsNothing(t *testing.T) {
 				w.kill("c@sim")
 				pass(3 * time.Second)
 				w.sim.Isolate("c@sim")
+				restarted = true
 				w.join("c@sim")
 				err := w.jobs.Add(w.on("c@sim"), "k", job{Version: 2})
 				if evidence == "none" { // it cannot be told from a first start

@@ -463,6 +463,7 @@ func TestBacklogSurvivesAKillInTerminate(t *testing.T) {
 		if stalled.Load() == 0 {
 			l.fault("no key has moved")
 		}
+		l.stop("a@sim", stops["supervisor"]) // its other keys move, and stall too
 	})
 }
 

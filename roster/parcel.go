@@ -154,6 +154,7 @@ func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
 	if m.Offset < 0 || m.Offset > len(p.casts) || m.StateOffset < 0 || m.StateOffset > len(p.state.Data) {
 		return parcelPart{}, nil
 	}
+	a.shutdown.progressAt = time.Now()
 	state := p.state
 	state.Data = state.Data[m.StateOffset:]
 	if len(state.Data) > partSize {

@@ -180,7 +180,7 @@ func (a *agent) settle(at time.Time) {
 	}
 	now := status{
 		Joined:   a.status.Joined || settled,
-		Draining: a.node.Draining(a.view.self) || a.givingWay,
+		Draining: a.node.Draining(a.view.self) || a.givingWay || a.shutdown.begun,
 		CutOff:   cutOff,
 		Weight:   a.status.Weight,
 		Sees:     a.names((*peer).present),
@@ -208,13 +208,16 @@ func (a *agent) settle(at time.Time) {
 // obstacle returns why this node starts no new keys, or nil.
 func (a *agent) obstacle() error {
 	switch {
+	case a.shutdown.alone:
+		return errStopped
 	case a.status.CutOff:
 		return fmt.Errorf(`this node is cut off from %v, which may be running the keys: restart them, or if they are gone for good, `+
 			`run "banyan node forget" for each`, a.names((*peer).missing))
 	case len(a.search.unreached) > 0:
-		return fmt.Errorf(`this node is alone, and nodes at %v may have the keys: restore the network or start them; `+
-			`if they are gone for good, run "banyan node forget" for each, or restart without the saved member list`,
-			a.search.unreached)
+		return a.errAlone()
+	case len(a.search.silent) > 0:
+		return fmt.Errorf("this node is alone, and the members %v may have the keys: let it connect to them",
+			a.search.silent)
 	case !a.settled && len(a.awaits) == 0:
 		return errors.New("this node is looking for other nodes")
 	case !a.settled:

@@ -20,6 +20,8 @@ func (a *agent) goal(c *child, args []byte, s survey, now time.Time) handover.Go
 		return handover.Retire
 	case c.attempt.stop.Phase == handover.Serving && a.isIdle(c, now):
 		return handover.Expire
+	case a.stranded(s):
+		return handover.Retire
 	case s.owner == a.view.self || !s.ownerRun.Held:
 		return handover.Stay
 	case !s.ownerRun.PID.IsZero(): // this one is a duplicate
@@ -33,7 +35,7 @@ func (a *agent) goal(c *child, args []byte, s survey, now time.Time) handover.Go
 }
 
 // exitReason returns the reason for a process that is told to stop now.
-func exitReason(c *child, args []byte, goal handover.Goal) error {
+func (a *agent) exitReason(c *child, args []byte, s survey, goal handover.Goal) error {
 	switch {
 	case args == nil || goal == handover.Expire:
 		return banyan.Shutdown(ErrRemoved)
@@ -41,6 +43,8 @@ func exitReason(c *child, args []byte, goal handover.Goal) error {
 		return banyan.ErrShutdown
 	case c.superseded: // it has been added again
 		return banyan.Shutdown(ErrRemoved)
+	case a.stranded(s):
+		return banyan.ErrShutdown
 	}
 	return banyan.Shutdown(ErrMoved)
 }
@@ -52,6 +56,10 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 	t.hasSuccessor = t.hasSuccessor || goal == handover.Move
 	for {
 		info, _ := a.node.Info(t.pid()) // if it has exited, its Exit follows
+		owed := hooks.Owed(self)
+		if a.shutdown.hurries(now) {
+			owed = 0
+		}
 		var step handover.Step
 		t.stop, step = t.stop.Next(handover.Facts{
 			Now:        now,
@@ -60,7 +68,7 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 			Shutdown:   a.decl.shutdown,
 			Report:     handover.Report(t.report.Load()),
 			Fenced:     t.fenced,
-			Owed:       hooks.Owed(self),
+			Owed:       owed,
 			Goroutines: int(t.goroutines.Load()),
 			Handled:    info.Turns,
 		})
@@ -122,6 +130,7 @@ func (a *agent) lingers(c *child, now time.Time) bool {
 			"key", c.key, "goroutines", left, "shutdown", a.decl.shutdown, "state_lost", t.moved && t.state != nil)
 	}
 	c.attempt = nil
+	a.shutdown.progressAt = now
 	return false
 }
 

@@ -47,9 +47,9 @@ type update struct {
 // status is what an agent says about itself.
 type status struct {
 	Joined   bool // its view has been settled once
-	Draining bool // it takes no keys: its node drains, or it gives way
+	Draining bool // it takes no keys: its node drains, it stops, or it gives way
 	CutOff   bool // it is outvoted, and does not vote for a takeover
-	Stopping bool // it only waits for its processes to exit, and acknowledges nothing
+	Stopping bool // only from older builds: it waits for its processes to exit, and acknowledges nothing
 	Weight   float64
 	Sees     []banyan.Atom // its present peers
 	Missing  int

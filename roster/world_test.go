@@ -256,6 +256,7 @@ func (w *world) leave(name string) error {
 	defer cancel()
 	err := m.members.Drain(ctx)
 	w.check(supervisor.Stop(m.ctx, m.top, nil, banyan.Timeout(time.Minute)))
+	pass(time.Millisecond) // Node.Stop writes the last signals before it closes the connections
 	w.kill(name)
 	return err
 }

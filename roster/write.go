@@ -31,6 +31,10 @@ type applyEdits struct {
 	Edits []edit
 	// Exclusive makes it a conflict also if the other writer has stored the same arguments.
 	Exclusive bool
+
+	// See reserve.go. An older build ignores these, and takes a reservation for a write without edits.
+	Digest   digest
+	Reserves bool
 }
 
 // write is an applyEdits that waits for the peers.
@@ -50,6 +54,14 @@ func (m applyEdits) Call(a *agent, self *banyan.Self) ([]string, error) {
 	}
 	if !a.status.Joined { // it has been restarted since the caller has looked
 		return nil, errStopped
+	}
+	if m.Reserves {
+		a.reserve(m.Digest, self)
+		return nil, nil
+	}
+	defer a.endReservation(m.Digest)
+	if len(m.Edits) == 0 { // another node has sent them
+		return nil, nil
 	}
 	w := &write{round: a.round, exclusive: m.Exclusive}
 	var edits []edit
