@@ -62,7 +62,8 @@ func (d *declaration) writeOnOneNode(ctx context.Context, m applyEdits) (conflic
 	if _, err := banyan.Call(ctx, to, applyEdits{Digest: m.Digest, Reserves: true}); err != nil {
 		return d.write(ctx, m)
 	}
-	if m.Edits, err = d.omitApplied(ctx, m.Edits); err != nil {
+	m.Edits, err = d.omitApplied(ctx, m.Edits)
+	if err != nil {
 		return nil, err
 	}
 	if writer != banyan.NodeOf(ctx).Name() {

@@ -13,7 +13,7 @@ import (
 // keys move as in a drain. This file adds only what happens to a key that is stranded, because no node takes it:
 //
 //   - Its process handles its backlog, and runs Terminate.
-//   - If it has already left a parcel, for a successor that has stopped too, it starts here once more and does the same.
+//   - If it has left a parcel for a successor that has stopped too, it starts here once more and does the same.
 //
 // An agent that stops claims nothing else, so two of them never wait for each other.
 
