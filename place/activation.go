@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -200,8 +201,7 @@ func (a *activation) Enter() error {
 		return nil
 	}
 	return aside(a.self, func(ctx context.Context) error {
-		newLeftover := func(name string, fields int) (banyan.Leftover, bool) { return hooks.NewLeftover(a.self, name, fields) }
-		left := a.tenure.p.collect(a.tenure, a.start.sources, newLeftover, nil)[""]
+		left := a.tenure.p.collect(a.tenure, a.start.sources, leftover.For(a.self), nil)[""]
 		a.mu.Lock()
 		a.left = append(left, a.left...)
 		a.mu.Unlock()

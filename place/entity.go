@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/routehint"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -26,7 +27,7 @@ type Kind[S any] struct{ *entityKind }
 type entityKind struct {
 	d        *declaration
 	shards   *Supervisor
-	leftover leftoverFunc
+	leftover leftover.NewFunc
 	last     atomic.Pointer[localKind] // of the last caller's node
 }
 

@@ -5,19 +5,15 @@ package place
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/protocol"
-	"github.com/banyan-go/banyan/internal/renamed"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -30,7 +26,7 @@ func init() {
 	banyan.RegisterType[leftNote]("#{}")
 }
 
-// leftNote is a cast on its way to the next holder.
+// leftNote is a cast on its way to the next holder: a leftover.Cast with its key and due time, in a released wire form.
 type leftNote struct {
 	Key     string
 	Name    string // see banyan.Leftover
@@ -241,12 +237,9 @@ func (m leftQuery) Call(s *remoteServer, _ *banyan.Self) (leftNotes, error) {
 	return r, nil
 }
 
-// leftoverFunc is banyan.NewLeftover for the state of a process.
-type leftoverFunc func(name string, fields int) (banyan.Leftover, bool)
-
 // collect fetches, by key, the casts that were left for t on the given nodes. A node that does not answer in time is
 // asked on in the background, if late is not nil; its casts then follow newer ones.
-func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftoverFunc, late func(context.Context, []leftNote)) map[string][]banyan.Leftover {
+func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftover.NewFunc, late func(context.Context, []leftNote)) map[string][]banyan.Leftover {
 	ctx, left := p.node.Context(p.life), map[string][]banyan.Leftover{}
 	asked := map[banyan.Atom]bool{}
 	for ; len(from) > 0; from = from[1:] {
@@ -294,51 +287,33 @@ func (p *Placer) fetch(ctx context.Context, node banyan.Atom, q *leftQuery, limi
 	return "", false
 }
 
-func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
-	n = leftNote{Key: key, Timer: !l.Due.IsZero(), Carried: string(*hooks.Carried(&l))}
-	if n.Timer {
-		n.In = time.Until(l.Due).Microseconds()
+func noteOf(key string, l banyan.Leftover) (leftNote, error) {
+	c, err := leftover.Encode(l)
+	n := leftNote{Key: key, Name: c.Name, Fields: c.Fields, Data: c.Data, Exact: c.Exact, Carried: c.Carried}
+	if !l.Due.IsZero() {
+		n.Timer, n.In = true, time.Until(l.Due).Microseconds()
 	}
-	n.Name, n.Fields = l.Name()
-	if n.Name == "" {
-		return n, fmt.Errorf("call banyan.RegisterCast for %T", l.Note)
-	}
-	err = n.encode(l.Note)
 	return n, err
 }
 
-// encode stores the cast that p points to. One that can be encoded only with hints, such as a NaN, has no Data.
+// encode stores the cast that p points to.
 func (n *leftNote) encode(p any) (err error) {
-	n.Data, n.Exact, err = friend.Of[etf.Encoder]().MarshalExact(p)
-	if n.Exact != nil {
-		return nil
-	}
+	n.Data, n.Exact, err = leftover.Marshal(p)
 	return err
 }
 
 // readNote decodes a cast, or logs why it is lost.
-func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (banyan.Leftover, bool) {
-	err := errors.New("this build has not registered the message")
-	l, ok := newLeftover(n.Name, n.Fields)
-	if ok {
-		err = friend.Of[etf.Encoder]().UnmarshalExact(n.Data, n.Exact, l.Note, p.node)
-	}
-	if ok && err != nil && len(n.Exact) == 0 && !errors.Is(err, renamed.ErrField) { // it may be a term from Erlang
-		l, _ = newLeftover(n.Name, n.Fields)
-		var term any
-		term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits())
-		if err == nil {
-			err = etf.FromTerm(term, l.Note, p.node)
-		}
-	}
+func (p *Placer) readNote(name string, n leftNote, newLeftover leftover.NewFunc) (banyan.Leftover, bool) {
+	c := leftover.Cast{Name: n.Name, Fields: n.Fields, Data: n.Data, Exact: n.Exact, Carried: n.Carried}
+	l, err := c.Decode(p.node, newLeftover)
 	if err != nil {
 		logqueue.Of(p.node).Error("cast lost: it cannot be decoded", "name", name, "key", n.Key, "message", n.Name, "error", err)
+		return l, false
 	}
-	*hooks.Carried(&l) = carry.Set(n.Carried)
 	if n.Timer {
 		l.Due = time.Now().Add(time.Duration(n.In) * time.Microsecond)
 	}
-	return l, err == nil
+	return l, true
 }
 
 // firstLeftover returns when the first of the casts is due; the zero time means at once.

@@ -10,9 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -60,13 +58,8 @@ type parcel struct {
 	fetchedAt time.Time
 }
 
-// packedCast is an encoded banyan.Leftover. Fields may be added.
-type packedCast struct {
-	Name        string
-	Fields      int
-	Data, Exact []byte // see MarshalExact in package etf
-	Carried     string
-}
+// packedCast is an encoded banyan.Leftover.
+type packedCast leftover.Cast
 
 func (c packedCast) size() int { return len(c.Name) + len(c.Data) + len(c.Exact) + len(c.Carried) }
 
@@ -86,14 +79,10 @@ func pack(leftovers []banyan.Leftover) (casts []packedCast, failure error) {
 	return casts, failure
 }
 
-func packCast(l banyan.Leftover) (c packedCast, err error) {
-	c.Carried = string(*hooks.Carried(&l))
-	c.Name, c.Fields = l.Name()
-	if c.Name == "" {
-		return c, banyan.ErrNotRegistered
-	}
-	c.Data, c.Exact, err = friend.Of[etf.Encoder]().MarshalExact(l.Note)
-	if err != nil && c.Exact == nil { // a NaN, for example, has only the exact form
+func packCast(l banyan.Leftover) (packedCast, error) {
+	encoded, err := leftover.Encode(l)
+	c := packedCast(encoded)
+	if err != nil {
 		return c, err
 	}
 	if c.size() > maxCastSize {
@@ -107,16 +96,11 @@ func (t *attempt) inherit(self *banyan.Self) {
 	var leftovers []banyan.Leftover
 	var failure error
 	for _, c := range t.inherited.casts {
-		l, known := hooks.NewLeftover(self, c.Name, c.Fields)
-		err := banyan.ErrNotRegistered
-		if known {
-			err = friend.Of[etf.Encoder]().UnmarshalExact(c.Data, c.Exact, l.Note, self.Node())
-		}
+		l, err := leftover.Cast(c).Decode(self.Node(), leftover.For(self))
 		if err != nil {
 			failure = fmt.Errorf("%s: %w", c.Name, err)
 			continue
 		}
-		*hooks.Carried(&l) = carry.Set(c.Carried)
 		leftovers = append(leftovers, l)
 	}
 	if failure != nil {
