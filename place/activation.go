@@ -50,7 +50,7 @@ type activation struct {
 
 	cause  atomic.Pointer[cause]    // of the open turn; nil unless that may run again
 	claims atomic.Pointer[claimSet] // nil until it takes a unique value
-	defers atomic.Bool              // it has deferred a reply that a move waits for
+	defers atomic.Bool              // it has deferred the reply to a user's call: see linger.go
 
 	visiting atomic.Bool // it may stop after a read-only call: see endVisit
 
@@ -129,11 +129,11 @@ const (
 func (p purpose) onlyConstructs() bool { return p == forPrune || p == forDefaults }
 
 const (
-	replyGrace = time.Second      // how long a stop waits for deferred replies
+	replyGrace = time.Second      // how long a stop waits for any deferred reply; see awaitReplies for more
 	stopTime   = 5 * time.Second  // how long it then waits for the current turn, and again for Terminate
 	saveTime   = 10 * time.Second // how long a process that leaves its node retries a failed save
 	// leaveTime bounds a whole stop.
-	leaveTime = replyGrace + 2*stopTime + saveTime + store.Timeout
+	leaveTime = replyGrace + 3*stopTime + saveTime + store.Timeout
 
 	defaultStartTimeout = 30 * time.Second // of entities
 )
@@ -289,9 +289,8 @@ func (a *activation) after(d time.Duration, f func()) {
 // stop stops the activation between two turns. It does not block. A failed save is retried until saveBy, or without
 // limit if that is zero.
 //
-// Deferred replies get a short grace; a move has waited for them already.
-// The turn that is running then gets the process's shutdown time before an exit
-// signal interrupts it, and Terminate gets that time again before the process is killed.
+// The open turn, each deferred reply and Terminate get the process's shutdown time. After that a turn is interrupted by
+// an exit signal, a reply is given up, and Terminate is killed.
 func (a *activation) stop(saveBy time.Time) {
 	a.mu.Lock()
 	if x := a.exiting(); x.saveBy.IsZero() {
@@ -306,7 +305,9 @@ func (a *activation) stop(saveBy time.Time) {
 	case !first:
 	case was == running && gated:
 		a.phase = stopping
-		a.after(a.replyGrace(), func() { a.stopAfterTurn(true) })
+		grace := a.replyGrace()
+		last := lastTurn{number: a.turn, by: time.Now().Add(grace + a.stepTime())}
+		a.after(grace, func() { a.awaitReplies(last) })
 	case was == running:
 		a.phase = terminating
 		fallthrough
@@ -333,6 +334,44 @@ func (a *activation) stop(saveBy time.Time) {
 	}
 }
 
+// stepTime is how long a stop waits for a turn, or for a deferred reply. It is finite, because a handler may wait for
+// its context, and a long poll for a call that the stop refuses.
+func (a *activation) stepTime() time.Duration {
+	if a.d.shutdown == supervisor.Infinity {
+		return stopTime
+	}
+	return a.d.shutdown
+}
+
+// lastTurn is the latest turn that had begun before a stop, and when that interrupts it.
+type lastTurn struct {
+	number uint64
+	by     time.Time
+}
+
+// awaitReplies continues a stop whose grace is over. It waits for the last turn, which may yet defer its reply, and for
+// the replies that have time left. If they come earlier, stopAfterTurn does not wait for it.
+func (a *activation) awaitReplies(last lastTurn) {
+	a.mu.Lock()
+	inLastTurn := a.open && a.turn == last.number
+	wait := a.replyTimeLeft()
+	if inLastTurn {
+		wait = min(time.Until(last.by), lingerPoll)
+	}
+	if wait > 0 && a.phase == stopping {
+		a.after(wait, func() { a.awaitReplies(last) })
+	}
+	a.mu.Unlock()
+	switch {
+	case wait > 0:
+	case inLastTurn:
+		hooks.StopAfterTurn(a.self)
+		a.interrupt(banyan.ErrShutdown)
+	default:
+		a.stopAfterTurn(true)
+	}
+}
+
 // stopAfterTurn tells the runtime to stop the process, once no turn is open and no reply is owed, or if force is set.
 func (a *activation) stopAfterTurn(force bool) {
 	a.mu.Lock()
@@ -343,11 +382,7 @@ func (a *activation) stopAfterTurn(force bool) {
 	}
 	a.mu.Lock()
 	if a.phase == stopping {
-		limit := a.d.shutdown
-		if limit == supervisor.Infinity { // a handler that waits for its context must not wait for ever
-			limit = stopTime
-		}
-		a.after(limit, func() { a.interrupt(banyan.ErrShutdown) })
+		a.after(a.stepTime(), func() { a.interrupt(banyan.ErrShutdown) })
 	}
 	a.mu.Unlock()
 	hooks.StopAfterTurn(a.self)
@@ -488,6 +523,7 @@ func (a *activation) finish() {
 	if lost != nil {
 		a.tenure.reportLoss(a.name, lost)
 	}
+	a.forgetReplies()
 	a.tenure.remove(a)
 	a.onStopped(a)
 }

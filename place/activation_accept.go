@@ -42,7 +42,7 @@ func (a *activation) acceptBeforeReply(r turn.Reply, handled uint64) turn.Reply 
 		return replaced{r, a.notAccepted(err)}
 	}
 	// A handler that defers can reply before it returns, and a machine takes its transition after the reply.
-	mayDefer := a.defers.Load() || a.work().writingCall == "" // defers is set only for a writing call
+	mayDefer := a.defers.Load() || a.work().writingCall == "" // defers is set only for a user's call
 	a.work().accepted = !mayDefer && a.machine == nil
 	return r
 }

@@ -131,7 +131,7 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 	}
 	o := output{reply: r, turn: handled, outside: !own}
 	if a.defers.Load() {
-		defer a.tenure.owed.remove(owedReply{a, handled})
+		defer a.tenure.owed.remove(a, handled)
 	}
 	if !a.d.saving.gated() && (!own || !a.deleting) {
 		if own {

@@ -154,9 +154,6 @@ func (a *activation) beginTurn(m turn.Message) error {
 		if err := a.refusal(m); err != nil {
 			return err
 		}
-		if !m.ReadOnly {
-			a.work().writingCall = m.Type
-		}
 	}
 	a.mu.Lock()
 	wasOpen := a.open
@@ -173,8 +170,15 @@ func (a *activation) beginTurn(m turn.Message) error {
 	}
 	writes := !m.ReadOnly && !m.Continues
 	if refused {
-		a.work().writingCall = ""
 		return turn.ErrStopping
+	}
+	if (m.NewCall || m.KeptCall) && a.standIn == nil && !m.OfPlace {
+		a.work().userCall = m.Type
+		if m.ReadOnly {
+			a.work().readStamp = m.Stamp
+		} else {
+			a.work().writingCall = m.Type
+		}
 	}
 	if m.Continues && wasOpen && !a.readOnly && !a.work().absent {
 		a.work().written = true
@@ -194,7 +198,7 @@ func (a *activation) beginTurn(m turn.Message) error {
 
 // refusal returns why a running process does not take a user's call, or nil.
 func (a *activation) refusal(m turn.Message) error {
-	if l := a.tenure.lingering(); l != nil && !m.ReadOnly && l.holds(deferredType{a.d, m.Type}) {
+	if a.tenure.holds(deferredType{a.d, m.Type}) && !(m.ReadOnly && a.isResent(m.Stamp)) {
 		return turn.ErrStopping
 	}
 	if m.Now != 0 && a.overloaded(m.Now, m.Waited, m.Left) && !a.calls.mayHaveAnswered(m.Stamp) {

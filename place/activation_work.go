@@ -26,6 +26,8 @@ type turnWork struct {
 	storedCasts openCasts // among activation.pending
 
 	writingCall string // its type, if it is a user's call and not read-only
+	userCall    string // its type, if it is a user's call
+	readStamp   string // its stamp, if it is a user's call and read-only
 	attempt     int    // at its post or reminder
 	turnID      string // "" until TurnID needs one
 	refused     error  // a post, job or reminder failed, so the turn must

@@ -199,11 +199,11 @@ const noLimit = 10 * 365 * 24 * time.Hour
 
 // closeTime is how long a node that closes waits for its children to stop.
 func (a *agent) closeTime() time.Duration {
-	limit := replyGrace + 2*stopTime + time.Second
+	limit := replyGrace + 3*stopTime + time.Second
 	for _, tree := range a.p.trees {
-		for _, c := range tree.t.children { // they stop in order; each has its time for a turn, and again for Terminate
+		for _, c := range tree.t.children { // they stop in order; each has its time for a turn, a reply and Terminate
 			extra := max(min(c.spec.Patience(), noLimit)-stopTime, 0)
-			limit = min(limit+2*extra, noLimit)
+			limit = min(limit+3*extra, noLimit)
 		}
 	}
 	return limit

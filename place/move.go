@@ -13,9 +13,9 @@ import (
 	"github.com/banyan-go/banyan/db"
 )
 
-// takeTime is how long a node waits for the one that has a process to let go of it. That one has lingerTime
-// and leaveTime.
-const takeTime = lingerTime + leaveTime + stopTime
+// takeTime is how long a node waits for the one that has a process to let go of it. That one has lingerTime,
+// stopTime for the last replies, and leaveTime.
+const takeTime = lingerTime + leaveTime + 2*stopTime
 
 // wish is somebody's word that a node is to take a process from the one that has it. next is that of somebody else.
 type wish struct {

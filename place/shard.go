@@ -325,6 +325,7 @@ func (s *shard) serve(e *entity) {
 	e.answerDefaults(nil) // its start has committed them
 	// A deletion runs in an activation of its own, which cannot start before this one has stopped.
 	if len(e.todo().deletions) > 0 && s.leaving == nil {
+		e.a.forgetReplies()
 		e.a.stop(time.Time{})
 	}
 	e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {

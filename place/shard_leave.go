@@ -18,6 +18,7 @@ import (
 //     began, so there are finitely many.
 //   - for all waiting callers if turns are still running after a stall time, since the dependency may lead through a
 //     process or goroutine that is not stopping. The time doubles, so that the shard drains in between.
+//     It stays short while a deferred reply keeps the shard here anyway.
 
 // departure is the state of a shard that is leaving.
 type departure struct {
@@ -29,6 +30,8 @@ type departure struct {
 
 const (
 	firstStall = 50 * time.Millisecond
+	// owedStall is the longest stall time while a reply is owed. It exceeds admittedTime, so that the shard can drain.
+	owedStall = 800 * time.Millisecond
 	// longLastTurn: see queueBehindTurn.
 	longLastTurn = 300 * time.Millisecond
 	// admitTime is how long after the beginning entities are still started.
@@ -63,6 +66,9 @@ func (s *shard) leave() {
 }
 
 func (s *shard) watchStall() {
+	if s.leaving.stall > owedStall && s.owesReplies() {
+		s.leaving.stall = owedStall
+	}
 	time.AfterFunc(s.leaving.stall, func() { s.do(s.stalled) })
 	s.leaving.stall *= 2
 }
@@ -70,6 +76,9 @@ func (s *shard) watchStall() {
 func (s *shard) stalled() {
 	if time.Since(s.leaving.began) > admitTime {
 		return
+	}
+	if time.Since(s.leaving.began) > admitTime-stopTime { // another reply could outlast the service of other keys
+		s.tenure.closed.Store(true)
 	}
 	if s.inTurn() {
 		for _, e := range s.entities {
@@ -114,6 +123,11 @@ func (s *shard) inTurn() bool {
 		}
 	}
 	return false
+}
+
+// owesReplies reports whether the stop of an entity waits for a deferred reply.
+func (s *shard) owesReplies() bool {
+	return slices.ContainsFunc(s.tenure.owed.debtors(), func(a *activation) bool { return a.replyTimeLeft() > 0 })
 }
 
 // admit starts a sleeping entity of a leaving shard, if an urgent caller waits for it.

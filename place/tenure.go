@@ -37,6 +37,8 @@ type tenure struct {
 
 	linger atomic.Pointer[linger] // nil unless a move has asked for the tenure to end
 	owed   owedReplies
+	// closed says that a leaving shard is out of time for calls that defer their replies.
+	closed atomic.Bool
 
 	unanswered unansweredPosts
 
