@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
+	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/friend"
@@ -207,16 +208,15 @@ func (m *member) copied(ctx context.Context) {
 // missingVoters is how many voters those groups lack that have a replica here, or are to have one.
 func (m *member) missingVoters() map[uint64]int {
 	r := m.roster()
-	rows := r.rows
-	nodes := m.heard(rows)
-	if founders := expected(m.options); len(rows) <= founders { // a new database: the others are about to join, or just have
-		nodes = founders
+	if _, current := r.profiles[m.number]; !current { // the catalog here is older than this node's start
+		return map[uint64]int{txn.MetaGroup: 1}
 	}
+	nodes := m.candidates(r)
 	missing := map[uint64]int{}
 	for _, g := range groups() {
 		rule := r.rule(g)
 		st, ok := m.db.host().Status(g)
-		if !ok && !rule.All && rule.Copies < nodes {
+		if !ok && !rule.All && (rule.Copies < nodes || m.isElsewhere(r, g)) {
 			continue // it may be elsewhere
 		}
 		if n := rule.Voters(nodes) - len(st.Conf.Raft.GetVoters()); n > 0 || st.Conf.Joint() {
@@ -224,6 +224,29 @@ func (m *member) missingVoters() map[uint64]int {
 		}
 	}
 	return missing
+}
+
+// candidates counts the nodes that can get a vote. Those that store no rows or are stopping cannot.
+func (m *member) candidates(r *roster) int {
+	heard, excluded := 0, 0
+	for _, n := range m.places(r, txn.MetaGroup) {
+		switch {
+		case n.State != placement.Up, n.Ends:
+			excluded++
+		case !n.Silent:
+			heard++
+		}
+	}
+	if founders := expected(m.options); len(r.rows) <= founders { // a new database: the others are about to join, or just have
+		return founders - excluded
+	}
+	return heard
+}
+
+// isElsewhere reports whether a group gets no replica on this node.
+func (m *member) isElsewhere(r *roster, group uint64) bool {
+	want := placement.Of(group, r.rule(group), m.places(r, group), 0, nil)
+	return !slices.Contains(want.Voters, m.number) && !slices.Contains(want.Learners, m.number)
 }
 
 // expected is how many nodes create the database together.
