@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
@@ -45,7 +46,7 @@ type config struct {
 
 	admin, adminAuth string
 	adminRole        string
-	limits           httpLimits
+	limits           httpserve.Limits
 	maxConnections   int
 	queueTimeout     time.Duration
 	stopTimeout      time.Duration
@@ -68,10 +69,7 @@ type config struct {
 	sources map[string]string // of settings that are not the default
 }
 
-const (
-	defaultMaxBody = 32 << 20
-	minLease       = 1500 * time.Millisecond
-)
+const minLease = 1500 * time.Millisecond
 
 func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	c := &config{flags: flag.NewFlagSet(name, flag.ContinueOnError), sources: map[string]string{}, stderr: out}
@@ -108,10 +106,11 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	c.addBackupFlags()
 
 	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the listen `address` for requests")
-	f.Int64Var(&c.limits.maxBody, "http-max-body", defaultMaxBody, "the size limit of a request body in `bytes`; 0 for none")
-	f.DurationVar(&c.limits.stallTimeout, "http-stall-timeout", 30*time.Second,
+	limits := httpserve.DefaultLimits()
+	f.Int64Var(&c.limits.MaxBody, "http-max-body", limits.MaxBody, "the size limit of a request body in `bytes`; 0 for none")
+	f.DurationVar(&c.limits.StallTimeout, "http-stall-timeout", limits.StallTimeout,
 		"the `time` that a client may stall while it sends a request or reads a response; 0 for no limit")
-	f.DurationVar(&c.limits.idleTimeout, "http-idle-timeout", 2*time.Minute,
+	f.DurationVar(&c.limits.IdleTimeout, "http-idle-timeout", limits.IdleTimeout,
 		"the `time` after which an idle connection is closed; 0 for never")
 	f.DurationVar(&c.queueTimeout, "http-queue-timeout", admission.DefaultQueueTimeout,
 		"the `time` that a request may wait while the node is short of CPU; 0 to refuse it at once")
@@ -340,9 +339,9 @@ func (c *config) checkOperations() (errs []error) {
 	require(c.advertise == "" || validAdvertise(c.advertise), "advertise", "an IP address or a host name that other nodes can reach")
 	require(c.logFormat == "" || c.logFormat == "text" || c.logFormat == "json", "log-format", "text or json")
 	require(c.logLevel == "" || c.level.UnmarshalText([]byte(c.logLevel)) == nil, "log-level", "debug, info, warn or error")
-	require(c.limits.maxBody >= 0, "http-max-body", "0 or more")
-	require(c.limits.stallTimeout >= 0, "http-stall-timeout", "0 or more")
-	require(c.limits.idleTimeout >= 0, "http-idle-timeout", "0 or more")
+	require(c.limits.MaxBody >= 0, "http-max-body", "0 or more")
+	require(c.limits.StallTimeout >= 0, "http-stall-timeout", "0 or more")
+	require(c.limits.IdleTimeout >= 0, "http-idle-timeout", "0 or more")
 	require(c.embeddedLease >= minLease && c.embeddedLease <= time.Minute, "lease", "1.5s to 1m")
 	require(c.embeddedLease == minLease || c.postgres == "", "lease", "-postgres-lease with -postgres")
 	require(c.queueTimeout >= 0, "http-queue-timeout", "0 or more")

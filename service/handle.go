@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/httpserve"
 )
 
 // Handle returns a handler that calls f and writes its result as [Answer] does:
@@ -30,9 +31,9 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 // withExchange lets h see the exchange of its request, also in another server and behind a middleware that hides it.
 func withExchange(h http.Handler) http.HandlerFunc {
 	work := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.(*exchange).serveWork(h, r) })
-	elsewhere := withLimits(work, httpLimits{foreign: true})
+	elsewhere := exchanging(work, httpserve.Limits{}, true)
 	return func(w http.ResponseWriter, r *http.Request) {
-		x, _ := r.Context().Value(exchangeKey{}).(*exchange)
+		x, _ := r.Context().Value(httpserve.ExchangeKey{}).(*exchange)
 		switch {
 		case exchangeOf(w) != nil:
 			h.ServeHTTP(w, r)

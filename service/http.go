@@ -7,15 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -24,85 +23,52 @@ import (
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
-const (
-	headerTimeout      = 10 * time.Second
-	defaultStopTimeout = 5 * time.Second
-	// handlerExitTime is how long a handler may take to return after its connection was closed at shutdown.
-	handlerExitTime = time.Second
-)
+const defaultStopTimeout = 5 * time.Second
 
 // server is an HTTP server of the service.
 type server struct {
-	*http.Server
-	cancel  context.CancelFunc // the contexts of all requests
-	address string             // with the port that was assigned
+	httpserve.Server
+	address string // with the port that was assigned
 }
 
 // serve serves HTTP from the first moment on, so that probes are answered while the node starts. If the server fails,
 // its error is sent to failed. A server for clients limits its connections, and accepts them slowly under pressure.
-func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, forClients bool, failed chan<- error) (server, error) {
+func (s *Service) serve(flag, addr string, h http.Handler, l httpserve.Limits, forClients bool, failed chan<- error) (server, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return server{}, inUse(err, flag)
 	}
-	base, cancel := context.WithCancel(context.Background())
-	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
-		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(logqueue.Of(s.Node).Handler(), slog.LevelError),
-		BaseContext: func(net.Listener) context.Context { return s.requestContext(base) },
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }}
+	srv := httpserve.NewServer(s.requestContext(context.Background()), h, l, logqueue.Of(s.Node))
 	if forClients {
-		listener = s.connections.Listener(s.admission.Listener(listener, pressure.Of(s.Node), s.queueTimeout))
-		srv.ConnState = s.connections.ConnState
-		srv.ConnContext = s.clientContext
+		listener = srv.Limit(s.admission.Listener(listener, pressure.Of(s.Node), s.queueTimeout), s.connections)
 	}
 	go func() { // exits when the server is closed
 		if err := srv.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			failed <- fmt.Errorf("%s: %w", flag, err)
 		}
 	}()
-	return server{srv, cancel, listener.Addr().String()}, nil
-}
-
-func (srv server) close() error {
-	srv.cancel()
-	return srv.Close()
+	return server{srv, listener.Addr().String()}, nil
 }
 
 // stopper returns a function that waits for the requests in progress, WebSockets included, and then cancels those that
 // are left. That is not a failure of the service.
 func (s *Service) stopper(srv server, timeout time.Duration) func() error {
-	return sync.OnceValue(func() (err error) {
-		deadline := time.Now().Add(timeout)
-		ctx, cancel := context.WithDeadline(context.Background(), deadline)
-		defer cancel()
-		_ = srv.Shutdown(ctx) // it does not know of hijacked connections, so the handlers are counted instead
-		s.finishHandlers(&s.handlers, deadline, func() { err = srv.close() })
-		return err
-	})
+	return sync.OnceValue(func() error { return srv.Stop(&s.handlers, timeout, s.warnUnfinished) })
 }
 
-// finishHandlers waits until no handler is running or the deadline has passed, and then calls abort.
-func (s *Service) finishHandlers(running *atomic.Int64, deadline time.Time, abort func()) {
-	await := func(deadline time.Time) {
-		for running.Load() > 0 && time.Now().Before(deadline) {
-			<-time.After(10 * time.Millisecond)
-		}
-	}
-	await(deadline)
-	if n := running.Load(); n > 0 {
-		logqueue.Of(s.Node).Warn("closing connections that have not finished", "requests", n,
+func (s *Service) warnUnfinished(handlers int64) {
+	if handlers > 0 {
+		logqueue.Of(s.Node).Warn("closing connections that have not finished", "requests", handlers,
 			"remedy", "close sockets with service.UntilDrain, or raise -http-stop-timeout")
 	}
-	abort()
-	await(time.Now().Add(handlerExitTime))
 }
 
 // handler serves the health endpoints, and the routes once the service is ready.
-func (s *Service) handler(l httpLimits) http.Handler {
+func (s *Service) handler(l httpserve.Limits) http.Handler {
 	mux, recorder, counts := http.NewServeMux(), latency.Of(s.Node), live.Of(s.Node)
 	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
 	mux.Handle("/", s.countResponses(func(w http.ResponseWriter, r *http.Request) {
-		if isSurplus(r) {
+		if httpserve.IsSurplus(r) {
 			Answer(w, nil, errTooManyConnections)
 			return
 		}
@@ -125,11 +91,11 @@ func (s *Service) handler(l httpLimits) http.Handler {
 		defer s.handlers.Add(-1)
 		r.Pattern = "" // the program's mux sets its own
 		r = x.serveWork(s.routes, r)
-		if x.status.Load() != http.StatusSwitchingProtocols && !isEventStream(w.Header()) {
+		if x.Status() != http.StatusSwitchingProtocols && !httpserve.IsEventStream(w.Header()) {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}
 	}))
-	return withRouteHints(withLimits(closingSurplus(mux), l), s.Node.Name())
+	return withRouteHints(withLimits(mux, l), s.Node.Name())
 }
 
 func (s *Service) healthOptions() health.Options {
@@ -188,7 +154,7 @@ func (s *Service) countResponses(h http.HandlerFunc) http.Handler {
 		}()
 		h(w, r)
 		x := w.(*exchange)
-		status = cmp.Or(int(x.status.Load()), http.StatusOK)
+		status = cmp.Or(x.Status(), http.StatusOK)
 		if gone := x.abandoned || r.Context().Err() != nil; gone && status > http.StatusInternalServerError {
 			status = statusClientGone
 		}

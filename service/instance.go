@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -100,7 +101,7 @@ type testInstance struct{ *instance }
 func (p *parts) newTestInstance(s *Service, placed []place.Placed) servicehook.Instance {
 	build := *p
 	build.placed, s.ending = placed, make(chan struct{})
-	s.streams.longest = defaultStopTimeout
+	s.streams.Longest = defaultStopTimeout
 	return testInstance{build.newInstance(s)}
 }
 
@@ -121,7 +122,7 @@ func (in testInstance) Handler() http.Handler {
 	if in.parts.http == nil {
 		return nil
 	}
-	mux := in.s.handler(httpLimits{maxBody: defaultMaxBody})
+	mux := in.s.handler(httpserve.Limits{MaxBody: httpserve.DefaultLimits().MaxBody})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r.WithContext(in.s.requestContext(r.Context())))
 	})

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/httpserve"
 )
 
 // pipeListener accepts one connection in memory.
@@ -30,7 +32,7 @@ func (l pipeListener) Close() error   { close(l); return nil }
 func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 func TestHTTPLimits(t *testing.T) {
-	limits := httpLimits{maxBody: 16 << 10, stallTimeout: 30 * time.Second}
+	limits := httpserve.Limits{MaxBody: 16 << 10, StallTimeout: 30 * time.Second}
 	count := Handle(func(r *http.Request) (int64, error) { return io.Copy(io.Discard, r.Body) })
 	mux := http.NewServeMux()
 	mux.Handle("/count", count)
@@ -118,14 +120,14 @@ func TestClientThatDoesNotReadIsDropped(t *testing.T) {
 			_, err := w.Write(make([]byte, 1<<20))
 			written <- err
 		})
-		listener, server := make(pipeListener, 1), &http.Server{Handler: withLimits(large, httpLimits{stallTimeout: time.Minute})}
+		listener, server := make(pipeListener, 1), &http.Server{Handler: withLimits(large, httpserve.Limits{StallTimeout: time.Minute})}
 		listener <- conn
 		go server.Serve(listener)
 		defer server.Close()
 		fmt.Fprint(client, "GET / HTTP/1.1\r\nHost: shop\r\n\r\n")
 		for range 8 { // a slow reader is served
 			<-time.After(25 * time.Second)
-			if _, err := io.ReadFull(client, make([]byte, writeQuantum)); err != nil {
+			if _, err := io.ReadFull(client, make([]byte, httpserve.WriteQuantum)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
@@ -34,7 +35,7 @@ func Once(r *http.Request) banyan.CallOption { return once(r, "", false) }
 // OnceFor is like [Once], but scopes the key to a client, as [ForUser] does. A key of OnceFor never matches a key of
 // Once.
 func OnceFor(r *http.Request, client string) banyan.CallOption {
-	if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok {
+	if x, ok := r.Context().Value(httpserve.ExchangeKey{}).(*exchange); ok {
 		x.client.CompareAndSwap(nil, &client)
 	}
 	return once(r, client, true)
@@ -62,7 +63,7 @@ func scopedKey(id, user string, named bool) turn.Key {
 
 // requestOf returns what identifies a request with a valid key.
 func requestOf(r *http.Request) *keyedRequest {
-	if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok && x.keyed != nil {
+	if x, ok := r.Context().Value(httpserve.ExchangeKey{}).(*exchange); ok && x.keyed != nil {
 		x.keyed.finish()
 		return x.keyed
 	}

@@ -206,7 +206,7 @@ func (k *keyedRequest) finish() {
 	}
 	defer k.reading.Unlock()
 	k.x.mu.Lock()
-	ends := !k.x.lifted && (k.declared >= 0 || k.x.body.json.hasValue)
+	ends := !k.x.Lifted() && (k.declared >= 0 || k.x.body.json.hasValue)
 	k.x.mu.Unlock()
 	if !ends || k.declared-k.hashed > maxReadAhead {
 		return
@@ -238,7 +238,7 @@ func (k *keyedRequest) describeBody() bodyContent {
 func (k *keyedRequest) isShort() bool {
 	k.x.mu.Lock()
 	defer k.x.mu.Unlock()
-	awaited := k.declared == 0 || !k.x.lifted && (k.declared > 0 || k.x.body.json.hasValue)
+	awaited := k.declared == 0 || !k.x.Lifted() && (k.declared > 0 || k.x.body.json.hasValue)
 	return awaited && k.hashed <= maxReadAhead
 }
 
@@ -274,9 +274,7 @@ func (k *keyedRequest) compareRest() error {
 	k.comparing.Lock()
 	pending := len(k.comparisons) > 0
 	k.comparing.Unlock()
-	k.x.mu.Lock()
-	bounded := !k.x.lifted && k.declared >= 0 && k.declared <= k.x.maxBody
-	k.x.mu.Unlock()
+	bounded := !k.x.Lifted() && k.declared >= 0 && k.declared <= k.x.MaxBody()
 	if pending && bounded {
 		_, _ = io.Copy(io.Discard, k) // a body that is cut short cannot be compared, and its client has gone
 	}

@@ -3,7 +3,6 @@
 package service
 
 import (
-	"context"
 	"io"
 	"net"
 	"net/http"
@@ -11,36 +10,12 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
-// connKey is the context key of a request's net.Conn.
-type connKey struct{}
-
-// surplusKey is the context key of a connection beyond -max-connections, which is only for a probe.
-type surplusKey struct{}
-
-var errTooManyConnections error = &failure.Declared{Status: http.StatusServiceUnavailable, Text: "the node has too many connections"}
-
-func (s *Service) clientContext(ctx context.Context, conn net.Conn) context.Context {
-	if s.connections.IsSurplus(conn) {
-		ctx = context.WithValue(ctx, surplusKey{}, true)
-	}
-	return context.WithValue(ctx, connKey{}, conn)
-}
-
-func isSurplus(r *http.Request) bool { return r.Context().Value(surplusKey{}) != nil }
-
-// closingSurplus closes a surplus connection after its first response.
-func closingSurplus(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isSurplus(r) {
-			w.Header().Set("Connection", "close")
-		}
-		h.ServeHTTP(w, r)
-	})
-}
+var errTooManyConnections error = &failure.Declared{Status: http.StatusServiceUnavailable, Text: httpserve.TooManyConnections}
 
 // withArrival records when the handshake of a WebSocket reached the node, so that its wait for admission does not make
 // it newer than another. The age of the TCP connection would not do, because a proxy reuses connections.
@@ -48,7 +23,7 @@ func withArrival(r *http.Request) *http.Request {
 	if len(r.Header["Upgrade"]) == 0 {
 		return r
 	}
-	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	conn, _ := r.Context().Value(httpserve.ConnKey{}).(net.Conn)
 	return r.WithContext(pressure.WithArrival(r.Context(), admission.Received(conn)))
 }
 
@@ -66,7 +41,7 @@ func (s *Service) admit(x *exchange, r *http.Request) bool {
 	if time.Since(arrived) < admission.CheckAfter {
 		return true
 	}
-	if conn, _ := r.Context().Value(connKey{}).(net.Conn); admission.HungUp(conn) {
+	if conn, _ := r.Context().Value(httpserve.ConnKey{}).(net.Conn); admission.HungUp(conn) {
 		x.leave()
 		x.abandoned = true
 		s.refuse(x, r)

@@ -11,15 +11,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/pressure"
 )
 
 func TestWebSocketArrivesWithItsHandshake(t *testing.T) {
 	arrivals := make(chan time.Time, 1)
 	handler := func(_ http.ResponseWriter, r *http.Request) { arrivals <- pressure.Arrival(r.Context()) }
-	srv := httptest.NewUnstartedServer(withLimits(http.HandlerFunc(handler), httpLimits{}))
+	srv := httptest.NewUnstartedServer(withLimits(http.HandlerFunc(handler), httpserve.Limits{}))
 	srv.Config.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return context.WithValue(ctx, connKey{}, c)
+		return context.WithValue(ctx, httpserve.ConnKey{}, c)
 	}
 	defer srv.Close()
 	conn, err := net.Dial("tcp", srv.Listener.Addr().String())

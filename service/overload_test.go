@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/pressure"
 )
 
@@ -25,7 +26,7 @@ func shortOfCPU(t *testing.T, h http.HandlerFunc) (*Service, http.Handler) {
 			defer x.leave()
 			h(w, r)
 		}
-	}), httpLimits{})
+	}), httpserve.Limits{})
 }
 
 func TestStreamCountsUntilItsFirstResponse(t *testing.T) {

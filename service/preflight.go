@@ -13,7 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/errno"
 	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/service/internal/admission"
+	"github.com/banyan-go/banyan/internal/httpserve"
 )
 
 // This file has the refusals of a start that need no port, lock or write, so that -print-config can report them next
@@ -37,12 +37,12 @@ func (p *parts) checkCrons(c *config) error {
 // checkMachine compares the settings with the files and limits of this machine.
 func (c *config) checkMachine() error {
 	_, otherData := c.checkOtherData()
-	return errors.Join(c.checkLookalikes(), c.checkOpenFiles(admission.OpenFiles()), c.checkDirectories(), otherData)
+	return errors.Join(c.checkLookalikes(), c.checkOpenFiles(httpserve.OpenFiles()), c.checkDirectories(), otherData)
 }
 
 // checkOpenFiles refuses a limit of connections with which clients could stop the database. 0 files is no limit.
 func (c *config) checkOpenFiles(files int) error {
-	if safe := admission.DefaultLimit(files); safe > 0 && c.maxConnections > safe {
+	if safe := httpserve.DefaultLimit(files); safe > 0 && c.maxConnections > safe {
 		return fmt.Errorf("-max-connections %d would let clients take the open files that the database needs: "+
 			"use %d or less, or raise the hard limit of open files, which is %d", c.maxConnections, safe, files)
 	}

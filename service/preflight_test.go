@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/backupset"
-	"github.com/banyan-go/banyan/service/internal/admission"
+	"github.com/banyan-go/banyan/internal/httpserve"
 )
 
 func TestPrintConfigReportsAllRefusals(t *testing.T) {
@@ -21,7 +21,7 @@ func TestPrintConfigReportsAllRefusals(t *testing.T) {
 	args := []string{"-data", data, "-meet", writeFile(t, ""), "-cookie-file", missing + ".cookie", "-tls", missing + ".tls",
 		"-admin", "127.0.0.1:0", "-admin-auth", missing}
 	want := []string{"start with -node old@", "-meet needs", "missing.cookie", "missing.tls", "-admin-auth"}
-	if safe := admission.DefaultLimit(admission.OpenFiles()); safe > 0 {
+	if safe := httpserve.DefaultLimit(httpserve.OpenFiles()); safe > 0 {
 		args = append(args, "-max-connections", strconv.Itoa(safe+1))
 		want = append(want, "-max-connections")
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/errno"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
@@ -30,7 +31,6 @@ import (
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
-	"github.com/banyan-go/banyan/service/internal/admission"
 	"github.com/banyan-go/banyan/service/internal/backups"
 	"github.com/banyan-go/banyan/service/internal/gateway"
 	"github.com/banyan-go/banyan/service/internal/outcome"
@@ -51,7 +51,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	s := &Service{ending: make(chan struct{}), drainTime: c.drain, queueTimeout: c.queueTimeout}
-	s.streams.longest = c.stopTimeout
+	s.streams.Longest = c.stopTimeout
 	ctx, stopWatching := s.watchSignals(ctx, c.drain, p.signals, p.systemd)
 	defer stopWatching()
 
@@ -71,19 +71,20 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer nodelocal.Set[*servicehook.Stats](s.Node, nil)
 	s.alarms.Start(s.Node, monitor, &s.stats, s.ready.Load) // before the join, which an expired certificate blocks
 
-	s.connections = admission.NewConnections(c.maxConnections, admission.OpenFiles())
+	s.connections = httpserve.NewConnections(c.maxConnections, httpserve.OpenFiles())
 	s.connections.Watch(monitor)
+	nodelocal.Set(s.Node, s.connections) // a boot.HTTP child shares the limit
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users, Local: adminRoles[c.adminRole]}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
-		limits := httpLimits{maxBody: 1 << 20, stallTimeout: headerTimeout, idleTimeout: time.Minute}
+		limits := httpserve.Limits{MaxBody: 1 << 20, StallTimeout: httpserve.HeaderTimeout, IdleTimeout: time.Minute}
 		pages := friend.Of[observer.Observer]().NewForService(s.Node, view)
 		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(pages, users), limits), limits, false, failed)
 		if err != nil {
 			return err
 		}
-		defer end(server.close)
+		defer end(server.Abort)
 		defer friend.Of[observer.Observer]().Publish(pages, server.address)()
 	}
 	if p.http != nil {

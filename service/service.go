@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/place"
@@ -43,16 +44,16 @@ type Service struct {
 	RPC *rpc.Server
 
 	admission     admission.Control
-	connections   *admission.Connections // nil in package servicetest
-	handlers      atomic.Int64           // of HTTP that have not returned
-	tcpHandlers   atomic.Int64
+	connections   *httpserve.Connections // nil in package servicetest
+	handlers      httpserve.Handlers     // of HTTP that have not returned
+	tcpHandlers   httpserve.Handlers
 	alarms        alarms.Set
 	stats         servicehook.Stats
 	ready         atomic.Bool
 	waiting       atomic.Pointer[string] // what the start is waiting for
 	routes        http.Handler           // of HTTP; set before ready
 	ending        chan struct{}          // closed when the service is asked to stop
-	streams       streams
+	streams       httpserve.Streams
 	drainTime     time.Duration // of -drain
 	queueTimeout  time.Duration
 	proxied       atomic.Bool // a request has come through the proxy of the manual

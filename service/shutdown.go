@@ -70,7 +70,7 @@ func (s *Service) abortOnSignal(ctx context.Context, signals <-chan os.Signal, a
 
 func (s *Service) beginShutdown() {
 	close(s.ending)
-	s.streams.stop()
+	s.streams.Stop()
 	s.gateway.Load().StopAccepting()
 }
 
@@ -94,7 +94,7 @@ func (s *Service) drain(ctx context.Context, grace time.Duration) {
 
 // finishRequests is the last step of a drain.
 func (s *Service) finishRequests(ctx context.Context) {
-	s.streams.drain(ctx)
+	s.streams.Drain(ctx)
 	s.gateway.Load().Finish(ctx)
 }
 

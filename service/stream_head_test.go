@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/httpserve"
 )
 
 func TestHeadOnAStreamReturns(t *testing.T) {
@@ -22,7 +24,7 @@ func TestHeadOnAStreamReturns(t *testing.T) {
 		} {
 			w := httptest.NewRecorder()
 			serve(w, httptest.NewRequestWithContext(ctx, http.MethodHead, "/", nil))
-			if ctx.Err() != nil || !isEventStream(w.Header()) {
+			if ctx.Err() != nil || !httpserve.IsEventStream(w.Header()) {
 				t.Errorf("%s: got the header %v, after %v", name, w.Header(), ctx.Err())
 			}
 		}

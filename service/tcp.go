@@ -52,7 +52,12 @@ func (in *instance) listenTCP(address string, stopTimeout time.Duration) (stop f
 	go in.acceptTCP(ctx, listener) // exits with the listener
 	return sync.OnceFunc(func() {
 		_ = listener.Close()
-		s.finishHandlers(&s.tcpHandlers, time.Now().Add(stopTimeout), cancel)
+		grace, release := context.WithTimeout(context.Background(), stopTimeout)
+		defer release()
+		s.tcpHandlers.Finish(grace, func(left int64) {
+			s.warnUnfinished(left)
+			cancel()
+		})
 	}), nil
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
@@ -117,7 +118,7 @@ func TestShortBodyIsTheClientsFault(t *testing.T) {
 			return 0, err
 		}
 		return 0, io.ErrUnexpectedEOF // of another system
-	}), httpLimits{})
+	}), httpserve.Limits{})
 	for body, want := range map[string]int{"": 422, " ": 422, `{"Note":"}`: 422, `{"a":{}`: 422, `{"Note":"\"{"}`: 503, "note=a": 503} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest("PUT", "/", strings.NewReader(body))
 		if strings.Contains(body, "=") {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -24,7 +25,7 @@ import (
 //
 // ForUser returns r itself if it has no key, or has come neither through the service's server nor through [Handle].
 func ForUser(r *http.Request, user string) *http.Request {
-	x, _ := r.Context().Value(exchangeKey{}).(*exchange)
+	x, _ := r.Context().Value(httpserve.ExchangeKey{}).(*exchange)
 	if x == nil || !x.isWork(r) {
 		return r
 	}
@@ -86,7 +87,7 @@ func (x *exchange) endRuns() {
 	x.mu.Lock()
 	runs, err := x.runs, x.failure
 	x.mu.Unlock()
-	if status := x.status.Load(); err == nil && (status == http.StatusTooManyRequests || status >= 500) {
+	if status := x.Status(); err == nil && (status == http.StatusTooManyRequests || status >= 500) {
 		err = errRepeatExpected // the handler has written the response itself
 	}
 	for _, end := range runs {

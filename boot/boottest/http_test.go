@@ -20,11 +20,13 @@ import (
 	"github.com/banyan-go/banyan/boot"
 	"github.com/banyan-go/banyan/boot/boottest"
 	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/httpserve"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 // shop serves a few routes on one node. canceled receives the path of a stream when its handler gives up.
-func shop(t *testing.T) (c *boottest.Sim, canceled chan string) {
+func shop(t *testing.T, setup ...func(*banyan.Node)) (c *boottest.Sim, canceled chan string) {
 	canceled = make(chan string, 10)
 	mux := http.NewServeMux()
 	mux.HandleFunc("/wait/{time}", func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +61,24 @@ func shop(t *testing.T) (c *boottest.Sim, canceled chan string) {
 			}
 		}
 	})
+	count := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		n, err := io.Copy(io.Discard, r.Body)
+		fmt.Fprint(w, n, " ", err)
+	})
+	mux.Handle("/count", count)
+	mux.Handle("/upload", boot.Unlimited(count))
+	mux.HandleFunc("/deaf", func(w http.ResponseWriter, r *http.Request) { // it becomes a stream late
+		<-time.After(2 * time.Second)
+		w.Header().Set("Content-Type", "text/event-stream")
+		for http.NewResponseController(w).Flush() == nil { // it ignores its context
+			fmt.Fprint(w, ":\n\n")
+			<-time.After(100 * time.Millisecond)
+		}
+	})
 	return boottest.Cluster(t, func(self *banyan.Self) error {
+		for _, f := range setup {
+			f(self.Node())
+		}
 		return app.Run(self, self.Node(), supervisor.New("shop", supervisor.OneForOne, boot.HTTP(":80", mux, health.Options{})))
 	}, banyantest.Nodes("a@sim")), canceled
 }
@@ -170,5 +189,60 @@ func TestHTTPDropsAClientThatDoesNotRead(t *testing.T) {
 		if len(canceled) != 1 {
 			t.Error("the handler is still writing")
 		}
+	})
+}
+
+func TestHTTPLimitsTheBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := shop(t)
+		large := make([]byte, 32<<20+1)
+		stalled, writer := io.Pipe()
+		defer writer.Close()
+		for _, test := range []struct {
+			path string
+			body io.Reader
+			want string
+		}{
+			{"/count", bytes.NewReader(large), "0 http: request body too large"},
+			{"/upload", bytes.NewReader(large), "33554433 <nil>"},
+			{"/count", io.MultiReader(bytes.NewReader(large[:8<<10]), stalled), "did not arrive in time"},
+		} {
+			response, err := c.Client("a@sim").Post("http://shop"+test.path, "text/plain", test.body)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := io.ReadAll(response.Body)
+			if err = errors.Join(err, response.Body.Close()); err != nil || !strings.Contains(string(got), test.want) {
+				t.Errorf("%s: got %q, %v, want %q", test.path, got, err, test.want)
+			}
+		}
+	})
+}
+
+func TestHTTPLimitsConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files = 8 // of which 6 are the reserve
+		c, _ := shop(t, func(node *banyan.Node) { nodelocal.Set(node, httpserve.NewConnections(0, files)) })
+		first, second := get(c, 0, "/wait/5s"), get(c, 0, "/wait/5s")
+		expect(t, get(c, time.Second, "/wait/0s"), "503 the node has too many connections")
+		expect(t, get(c, 0, "/health/ready"), "200 ready")
+		expect(t, first, "200 a@sim")
+		expect(t, second, "200 a@sim")
+		expect(t, get(c, 3*time.Minute, "/wait/0s"), "200 a@sim") // the idle connections have closed
+	})
+}
+
+func TestHTTPDrainDoesNotWaitForStreams(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := shop(t)
+		deaf, socket := get(c, 0, "/deaf"), get(c, 0, "/socket")
+		<-time.After(time.Second)
+		began := time.Now()
+		c.Drain("a@sim")
+		if d := time.Since(began); d >= 10*time.Second { // which is what a request would get
+			t.Errorf("the drain and the stop took %v of virtual time", d)
+		}
+		expect(t, deaf, "failed")
+		expect(t, socket, "failed")
 	})
 }

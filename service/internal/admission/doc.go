@@ -9,6 +9,5 @@
 // sees longer response times. If requests keep arriving faster than they finish, the queue fills, and a request that
 // would wait for half of the queue timeout is refused on arrival. The other half absorbs stalls.
 //
-// A refusal needs CPU time as well: see refusal_pace.go. The number of connections has a limit of its own: see
-// connections.go.
+// A refusal needs CPU time as well: see refusal_pace.go. Package httpserve limits the number of connections.
 package admission

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/term"
@@ -112,7 +113,7 @@ func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) {
 // refusal, or nil if it has deferred the reply.
 func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any {
 	if g.status() != statusUp { // a drain waits for every reply
-		return r.fail(classUnavailable, outcome.ErrDraining.Error())
+		return r.fail(classUnavailable, httpserve.ErrDraining.Error())
 	}
 	if g.waits.Load() >= maxGatewayWaits {
 		return r.fail(classUnavailable, overloadedText)

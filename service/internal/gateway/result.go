@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/internal/outcome"
@@ -93,7 +94,7 @@ func (r *gatewayRequest) classify(err error) gatewayFailure {
 	if errors.Is(err, errors.ErrUnsupported) && errors.Is(err, banyan.ErrNotDelivered) { // once, but no receipts
 		return gatewayFailure{Class: classInvalid, Message: err.Error()}
 	}
-	if r.waits() && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, outcome.ErrDraining)) {
+	if r.waits() && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || errors.Is(err, httpserve.ErrDraining)) {
 		return gatewayFailure{Class: classUnavailable, Message: "the wait has ended without a result"}
 	}
 	o := outcome.Of(err)

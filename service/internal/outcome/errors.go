@@ -3,7 +3,6 @@
 package outcome
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/banyan-go/banyan"
@@ -13,12 +12,6 @@ import (
 
 // ErrStarting: the message was not delivered, and may be sent again.
 var ErrStarting = fmt.Errorf("the service is starting: %w", banyan.ErrNotDelivered)
-
-// ErrSlowBody is the error of reading a request body that has stalled.
-var ErrSlowBody = errors.New("the request body did not arrive in time")
-
-// ErrDraining is the cause of a stream that its node has closed.
-var ErrDraining = errors.New("the node is draining")
 
 const (
 	// MaxKey is the length limit of an idempotency key.

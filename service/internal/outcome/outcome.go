@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -109,8 +110,8 @@ func refusal(err error, v failure.Verdict) (Outcome, bool) {
 		status, text = http.StatusRequestEntityTooLarge, "the request is too large"
 	case errors.Is(err, carry.ErrTooLarge):
 		status, text = http.StatusBadRequest, carry.ErrTooLarge.Error()
-	case errors.Is(err, ErrSlowBody):
-		status, text = http.StatusRequestTimeout, ErrSlowBody.Error()
+	case errors.Is(err, httpserve.ErrSlowBody):
+		status, text = http.StatusRequestTimeout, httpserve.ErrSlowBody.Error()
 	case errors.Is(err, place.ErrInvalidKey):
 		status, text = http.StatusBadRequest, invalidKeyText
 	case errors.Is(err, place.ErrInvalidEntityKey):

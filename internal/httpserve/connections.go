@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package admission
+package httpserve
 
 import (
 	"context"
@@ -33,6 +33,8 @@ const (
 	surplusTime = 20 * time.Millisecond
 	// sweepPause is the least time between two searches for hijacked connections that have been closed.
 	sweepPause = 250 * time.Millisecond
+	// alarmTime is how long the alarm lasts after the last refusal.
+	alarmTime = 10 * time.Second
 )
 
 // Connections limits the connections of clients. It is safe for concurrent use.
@@ -103,7 +105,7 @@ func (c *Connections) isFull() bool { return c.limit > 0 && c.open >= c.limit }
 
 // countRefusal is called with mu held.
 func (c *Connections) countRefusal() {
-	if time.Since(c.lastRefuse) > overloadTime {
+	if time.Since(c.lastRefuse) > alarmTime {
 		c.refused = 0
 	}
 	c.refused++
@@ -127,9 +129,8 @@ func isClosed(conn *net.TCPConn) bool {
 	return err != nil || raw.Control(func(uintptr) {}) != nil
 }
 
-// Listener limits the connections of an HTTP server, whose ConnState must be that of c. Its handler must refuse all
-// but probes on a connection that IsSurplus, and close that.
-func (c *Connections) Listener(l net.Listener) net.Listener {
+// listener limits the connections of an HTTP server: see Server.Limit.
+func (c *Connections) listener(l net.Listener) net.Listener {
 	life, cancel := context.WithCancel(context.Background())
 	return &limitedListener{l, c, life, cancel}
 }
@@ -180,15 +181,15 @@ func (c *Connections) addSurplus(conn net.Conn) (wait time.Duration) {
 	return 0
 }
 
-// IsSurplus reports whether Listener has accepted a connection beyond the limit.
-func (c *Connections) IsSurplus(conn net.Conn) bool {
+// isSurplus reports whether listener has accepted a connection beyond the limit.
+func (c *Connections) isSurplus(conn net.Conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.surplus[conn]
 }
 
-// ConnState is for the server of Listener.
-func (c *Connections) ConnState(conn net.Conn, state http.ConnState) {
+// connState is for the server of listener.
+func (c *Connections) connState(conn net.Conn, state http.ConnState) {
 	if state != http.StateClosed && state != http.StateHijacked {
 		return
 	}
@@ -217,7 +218,7 @@ func (c *Connections) Watch(m *sysmon.Monitor) { m.AddSource(c.readings) }
 func (c *Connections) readings(now time.Time) []sysmon.Reading {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Sub(c.lastRefuse) > overloadTime {
+	if now.Sub(c.lastRefuse) > alarmTime {
 		return nil
 	}
 	text := fmt.Sprintf("the node has refused %d connections beyond its limit of %d, which is %s", c.refused, c.limit, c.source)

@@ -2,7 +2,7 @@
 
 //go:build unix
 
-package admission
+package httpserve
 
 import (
 	"math"

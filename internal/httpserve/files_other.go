@@ -2,7 +2,7 @@
 
 //go:build !unix
 
-package admission
+package httpserve
 
 // OpenFiles returns 0, because sockets and files share no small limit.
 func OpenFiles() int { return 0 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package admission
+package httpserve
 
 import (
 	"net"
@@ -55,7 +55,7 @@ func TestHijackedConnectionCountsUntilClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := NewConnections(1, 0)
 		c.Enter()
-		c.ConnState(conn, http.StateHijacked)
+		c.connState(conn, http.StateHijacked)
 		<-time.After(sweepPause)
 		if c.Enter() {
 			t.Error("it does not count while it is open")
