@@ -155,6 +155,7 @@ func (p *Self) guardedTurn(c *sched.Coro) (again bool) {
 const quantum = 256 // messages a turn handles before others get theirs; it also ends at a tick of the scheduler
 
 func (p *Self) turn(c *sched.Coro) (again bool) {
+	p.node.sched.AwaitResume()
 	if p.starting.Load() != nil && !p.runStart() {
 		return false
 	}
@@ -276,6 +277,7 @@ func (p *Self) letGo(b *buffer) {
 
 // handle1 runs one message. The call it serves is told apart by cur, also after a panic.
 func (p *Self) handle1(e *envelope) {
+	p.node.sched.AwaitResume()
 	if p.hooks&hookGate != 0 {
 		p.gatedTurn(e)
 	} else if p.behaved && e.rec != systemRecord() && e.rec != doRecord { // sys:get_state is no event of a state machine

@@ -150,6 +150,7 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 	}
 	p.plain.leaveReader()
 	p.plain.Yield() // a process that never has to wait must not keep a worker for itself
+	p.node.sched.AwaitResume()
 	if !p.labelled && p.plain.Long() {
 		p.labelled = true
 		p.labelPlain()

@@ -297,6 +297,9 @@ func (c *Cluster) shuffle(list []string) {
 }
 
 // firstJoin tries all that is found until somebody lets us in, all have answered otherwise, or the time is over.
+//
+// A node that has reached nobody keeps waiting for an address that hangs. That may be a paused member, and a start
+// without it would also skip the checks of the secret and of the node's name.
 func (c *Cluster) firstJoin(ctx context.Context) error {
 	if addrs, _, _ := c.missing(time.Now()); len(c.cfg.Discovery) == 0 && len(addrs) == 0 {
 		return ctx.Err()

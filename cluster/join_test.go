@@ -121,6 +121,19 @@ func TestSeedThatHangsDoesNotDelayOneFoundLater(t *testing.T) {
 	})
 }
 
+// A seed that hangs may be a member. A node that gave up on it early would start a second cluster.
+func TestStartJoinsASeedThatIsPaused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		node := w.sim.Start("b@sim")
+		w.sim.Host("n01@sim").Pause(2500 * time.Millisecond) // a handshake may take 3 s
+		w.start("b@sim")
+		if nodes := cluster.Nodes(node); len(nodes) != 2 {
+			t.Errorf("Start returned with the nodes %v, want two", nodes)
+		}
+	})
+}
+
 // A connection to an unknown node ends the backoff of the seeds, as when the DNS records of new pods appear late.
 func TestConnectionEndsTheBackoffOfSeeds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
@@ -39,6 +40,7 @@ func (c *Cluster) listen() error {
 	c.run(func() {
 		defer layer.Beat(0)
 		for wait := listenEvery; c.sleep(wait, c.recheck); {
+			friend.Of[banyan.Node]().AwaitResume(c.node) // a paused node of a simulation suspects nobody
 			wait = c.look()
 		}
 	})

@@ -21,7 +21,10 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-var simHooks = friend.Of[banyantest.Sim]()
+var (
+	simHooks  = friend.Of[banyantest.Sim]()
+	nodeHooks = friend.Of[banyan.Node]()
+)
 
 // Sim is a cluster of nodes that run one program. The faults of the network are those of [banyantest.Sim].
 type Sim struct {
@@ -165,18 +168,18 @@ func (s *Sim) PowerOff(name string) {
 	s.Sim.PowerOff(name)
 }
 
-// Pause holds all traffic between a node and the other nodes for d, and returns when it flows again, even where it was
-// partitioned before. To the others the node looks like a paused machine. Go cannot suspend goroutines, so the node's
-// own processes and timers keep running.
+// Pause suspends a node for d, as SIGSTOP does, and returns when it continues. Use [time.AfterFunc] to act meanwhile.
+//
+// Its processes handle no message or timer, and do not return from a call. Its host accepts connections, but nothing
+// is read or sent, so an HTTP request waits. The node then finds the backlog, and its timers are overdue.
+//
+// Go cannot suspend a goroutine. Code that waits for something else, as in [time.Sleep], continues until it next waits
+// for a process or the network.
 func (s *Sim) Pause(name string, d time.Duration) {
 	s.t.Helper()
-	s.Isolate(name)
+	nodeHooks.Pause(s.program(name).members.Node(), d)
+	s.Host(name).Pause(d)
 	<-time.After(d)
-	for _, other := range simHooks.Names(s.Sim) {
-		if other != name {
-			s.Heal(name, other)
-		}
-	}
 }
 
 // Client returns a client that sends every request to the boot.HTTP child of a node. It uses the port of the URL, and

@@ -37,6 +37,7 @@ func (p *Plain) Acquire() {
 		p.g = goid.ID()
 	}
 	if p.holding || p.takeIdle() {
+		p.s.AwaitResume()
 		return
 	}
 	p.s.push(&p.task)
@@ -63,6 +64,7 @@ func (p *Plain) Resumed() {
 	if d := p.detached.Load(); d != nil && d.starting.Load() {
 		p.s.begin(d)
 	}
+	p.s.AwaitResume()
 }
 
 // Wake gets a turn for the goroutine, at once or in line, and wakes it with that. From anywhere, once for each wait.

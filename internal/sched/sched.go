@@ -17,6 +17,8 @@ type Scheduler struct {
 	turn   Turn
 	start  time.Time
 
+	pausedUntil atomic.Int64 // on the clock of Exact; 0 unless a simulation has called Pause
+
 	flowByID [2 * maxKeys]atomic.Pointer[flow] // written under mu
 
 	idle    idleStack

@@ -136,6 +136,7 @@ func (c *Coro) Park(p Parker) {
 	c.task = t
 	c.w.flow, c.w.g = t.flow, c.g
 	c.w.begun = c.w.last
+	c.w.s.AwaitResume()
 }
 
 // Progress tells the monitor that a long batch is not one long handler, and reports whether the turn has lasted long

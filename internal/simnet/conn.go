@@ -26,6 +26,7 @@ func newConn(in, out *stream, local, remote Addr) *conn {
 
 // Read reads what has arrived.
 func (c *conn) Read(b []byte) (int, error) {
+	defer c.out.writer.awaitResume()
 	if c.readBy.passed() {
 		return 0, c.error("read", os.ErrDeadlineExceeded)
 	}

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,6 +30,8 @@ type Host struct {
 	n      *Network
 	name   string
 	number int
+
+	resumes atomic.Pointer[time.Time] // the end of the last pause, or nil
 
 	// Guarded by Network.mu.
 	dead      bool
@@ -160,6 +163,7 @@ func (h *Host) Listen(addr string) (net.Listener, error) {
 
 // Accept waits for a connection.
 func (l *listener) Accept() (net.Conn, error) {
+	defer l.h.awaitResume()
 	select {
 	case <-l.done:
 		return nil, opError("accept", l.addr, net.ErrClosed)
@@ -203,6 +207,8 @@ func (l *listener) end() {
 // Dial connects to an address that a listener has. It takes a round trip; through a partition it waits until that heals
 // or ctx ends.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	h.awaitResume()
+	defer h.awaitResume()
 	i := strings.LastIndexByte(addr, ':')
 	if i < 0 {
 		return nil, opError("dial", Addr(addr), errors.New("address without a port"))

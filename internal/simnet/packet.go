@@ -89,8 +89,9 @@ func (n *Network) find(name string) *Host {
 	return n.byIP[name]
 }
 
-// WriteTo sends a packet. It never waits.
+// WriteTo sends a packet. It waits only for a pause of the host.
 func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
+	c.h.awaitResume()
 	c.h.n.observe(c.addr, to, b)
 	host, port, err := net.SplitHostPort(to.String())
 	if err != nil {
@@ -157,6 +158,7 @@ func (c *packetConn) tell() {
 
 // ReadFrom waits for a packet.
 func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
+	defer c.h.awaitResume()
 	for {
 		c.mu.Lock()
 		if c.closed {

@@ -15,6 +15,7 @@ import (
 type stream struct {
 	n      *Network
 	way    way
+	writer *Host
 	back   *stream // the other direction
 	buffer int
 
@@ -53,7 +54,7 @@ type segment struct {
 }
 
 func (n *Network) newStream(w way, number uint64) *stream {
-	return &stream{n: n, way: w, buffer: n.buffer, changed: make(chan struct{}), random: n.random(w, number), cuts: n.random(way{w.to, w.from}, number)}
+	return &stream{n: n, way: w, writer: n.hosts[w.from], buffer: n.buffer, changed: make(chan struct{}), random: n.random(w, number), cuts: n.random(way{w.to, w.from}, number)}
 }
 
 func (s *stream) tell() {
@@ -65,9 +66,9 @@ func (s *stream) tell() {
 func (s *stream) put(seg segment, l Link) {
 	s.n.doze.Touch()
 	now := time.Now()
-	leave := now
+	leave := s.writer.running(now)
 	if l.Bandwidth > 0 {
-		if s.free.After(now) {
+		if s.free.After(leave) {
 			leave = s.free
 		}
 		leave = leave.Add(time.Duration(int64(len(seg.data)) * int64(time.Second) / int64(l.Bandwidth)))
