@@ -212,7 +212,8 @@ func TestHTTPLimitsTheBody(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := io.ReadAll(response.Body)
-			if err = errors.Join(err, response.Body.Close()); err != nil || !strings.Contains(string(got), test.want) {
+			err = errors.Join(err, response.Body.Close())
+			if err != nil || !strings.Contains(string(got), test.want) {
 				t.Errorf("%s: got %q, %v, want %q", test.path, got, err, test.want)
 			}
 		}
