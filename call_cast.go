@@ -16,7 +16,8 @@ import (
 
 // Cast sends a note to a server and does not wait for it to be handled. nil means: it is in the mailbox, or in the
 // buffer of the link to its node. ctx bounds the wait for room in that buffer; a sender of far more than the receiver
-// handles is held back for moments. A note that finds the mailbox full on another node is dropped and counted there.
+// handles is held back for moments. A full mailbox is [ErrMailboxFull], on another node after one round trip: what was
+// accepted until then is queued beyond the limit.
 // The note is copied if somebody could still change it.
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	rec := castRecord[S, M]()

@@ -58,8 +58,8 @@
 //   - A call returns a reply, the server's error, [ErrNotDelivered] (safe to retry), or [ErrDied] or a timeout (the
 //     call may have been handled). Late replies are dropped and counted.
 //   - Bounds: mailboxes are limited in messages and bytes, and the node in queued bytes. A message that does not fit is
-//     an error for the sender. A cast or plain message from another node is dropped instead, and counted in
-//     [Stats.DroppedCasts].
+//     an error for the sender. Another node refuses after one round trip, and queues what was accepted until then. A
+//     cast or plain message from an Erlang node is dropped instead, and counted in [Stats.DroppedCasts].
 //
 // A running handler cannot be interrupted. A killed process is immediately dead to all others, but its goroutine runs
 // until the handler returns. [Node.Stuck] lists such processes.

@@ -220,10 +220,16 @@ func (n *Node) newRef() Reference {
 
 // overflow notes a message that did not fit.
 func (n *Node) overflow(p *Self) {
-	if n.overflows.Add(1)&(1<<12-1) == 1 { // the first, then rarely: an alarm must not become the load
-		logqueue.Of(n).Warn("mailbox full: messages are refused", "pid", p.pid.String(), "kind", p.kind.name,
-			"refused", n.overflows.Load())
+	if n.countOverflow() {
+		n.logOverflow("pid", p.pid.String(), "kind", p.kind.name)
 	}
+}
+
+// countOverflow reports whether to log this one: the first, then rarely, because an alarm must not become the load.
+func (n *Node) countOverflow() bool { return n.overflows.Add(1)&(1<<12-1) == 1 }
+
+func (n *Node) logOverflow(receiver ...any) { //lint:any attributes of a log record
+	logqueue.Of(n).Warn("mailbox full: messages are refused", append(receiver, "refused", n.overflows.Load())...)
 }
 
 // Stats are counters of a node since its start.
@@ -235,8 +241,8 @@ type Stats struct {
 	Late        uint64 // replies that came too late and were dropped
 	Unhandled   uint64 // messages to servers without Info
 	DeadLetters uint64 // messages dropped, not stored: lost with a process, or refused
-	Overflows   uint64 // messages refused because a mailbox or the budget was full
-	// DroppedCasts counts those of Overflows that came from other nodes, and whose senders got no error.
+	Overflows   uint64 // messages refused because a mailbox or the budget was full, here or on the receiver's node
+	// DroppedCasts counts those of Overflows whose senders got no error: those on Erlang nodes, or on an older Banyan.
 	DroppedCasts uint64
 }
 

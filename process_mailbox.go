@@ -91,11 +91,11 @@ func (p *Self) take(e *envelope, n int, force bool) error {
 	if !force && (queued >= p.limits.Messages || queued > 0 && p.bytes+size > p.limits.Bytes) {
 		return ErrMailboxFull
 	}
-	e.size = uint32(size)
 	if p.bytes += size; p.unreserved() && !p.reserve() && !force {
 		p.bytes -= size
 		return ErrNodeBusy
 	}
+	e.size = uint32(size)
 	if p.outer == nil && p.firstState == firstEmpty {
 		p.first.set(e)
 		p.firstState = firstFull
@@ -107,6 +107,35 @@ func (p *Self) take(e *envelope, n int, force bool) error {
 	}
 	p.stats.in++
 	return nil
+}
+
+// takeExcess is take for a message that its sender can no longer take back. It overdraws the node's budget if need be.
+// With mu held.
+func (p *Self) takeExcess(e *envelope, n int) {
+	_ = p.take(e, n, true) // it cannot fail
+	if p.unreserved() {
+		chunks := p.missingChunks()
+		p.node.queuedBytes.Add(chunks * chunkBytes)
+		p.reserved += int32(chunks)
+	}
+}
+
+// overBudget reports whether takeExcess has overdrawn the node's budget.
+func (n *Node) overBudget() bool { return n.queuedBytes.Load() > n.cfg.queueBudget }
+
+// hasCapacity reports whether the mailbox would take a small message.
+func (p *Self) hasCapacity() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	queued := p.queueLen()
+	switch {
+	case queued == 0:
+		return true
+	case queued >= p.limits.Messages, p.bytes >= p.limits.Bytes:
+		return false
+	}
+	// The rest of its last chunk does not count: each excess reserves a new one, so the mailbox would grow without bound.
+	return p.bytes < freeBytes || !p.node.overBudget()
 }
 
 // wake makes an idle process ready. The caller has just set scheduled. Where the sender of a call is going to wait anyhow,
@@ -126,9 +155,14 @@ func (p *Self) wake(co *sched.Coro, called bool) {
 // unreserved reports whether the mailbox holds more than it has of the node's budget. With mu held.
 func (p *Self) unreserved() bool { return p.bytes > freeBytes+int64(p.reserved)*chunkBytes }
 
+// missingChunks is how much more of the node's budget an unreserved mailbox needs. With mu held.
+func (p *Self) missingChunks() int64 {
+	return (p.bytes-freeBytes+chunkBytes-1)/chunkBytes - int64(p.reserved)
+}
+
 // reserve takes more of the node's byte budget. With mu held.
 func (p *Self) reserve() bool {
-	chunks := (p.bytes-freeBytes+chunkBytes-1)/chunkBytes - int64(p.reserved)
+	chunks := p.missingChunks()
 	if used := p.node.queuedBytes.Add(chunks * chunkBytes); used > p.node.cfg.queueBudget {
 		p.node.queuedBytes.Add(-chunks * chunkBytes)
 		return false

@@ -37,6 +37,10 @@ type remoteNode struct {
 	version  atomic.Int32 // of the protocol, from its hello
 	since    int64        // on the node's clock
 
+	flowControl atomic.Bool // both nodes have protocol.FlowControl
+	inflow      inflow
+	outflow     outflow
+
 	greeting  greeting
 	abandoned abandonedCalls
 
@@ -146,6 +150,8 @@ func (t *remoteTable) down(n *Node, peer Peer) {
 	l.waiting.Store(false) // who waits for room is to hear that the link is gone
 	l.mu.Unlock()
 	wakeRoom(behind)
+	l.inflow.close()
+	l.outflow.close()
 	l.greeting.settle()
 	for ref, pr := range calls {
 		t.calls.Delete(ref)
@@ -260,12 +266,21 @@ func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64)
 // send puts a message onto the link, and waits for room if there is none, as link does for a connection. With
 // timed, a call carries its deadline.
 func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64, timed bool) error {
+	return l.sendSized(ctx, from, s, until, timed, 0)
+}
+
+// sendSized is send under flow control. size is the result of flowSize.
+func (l *remoteNode) sendSized(ctx context.Context, from caller, s *Signal, until int64, timed bool, size int64) error {
 	s.MayWait = from.is(ctx) || !noWait(ctx)
 	for {
 		if timed && s.Body.Kind == BodyCall && until != 0 && l.banyan.Load() {
 			s.Body.Timeout = l.n.timeLeft(until)
 		}
-		err := l.trySend(s)
+		err := l.tryFlow(s, size)
+		awaitsAck := err == errAwaitsAck
+		if awaitsAck {
+			err = ErrLinkFull
+		}
 		if err == ErrNoConnection {
 			return l.n.lossOf(l.name)
 		}
@@ -278,14 +293,14 @@ func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int
 		if until == 0 {
 			until = l.n.endOf(ctx)
 		}
-		if err := l.awaitRoom(ctx, from, until); err != nil {
+		if err := l.awaitRoom(ctx, from, until, awaitsAck); err != nil {
 			return err
 		}
 	}
 }
 
-// awaitRoom waits until there may be room.
-func (l *remoteNode) awaitRoom(ctx context.Context, from caller, until int64) error {
+// awaitRoom waits until there may be room: in the window of flow control if inWindow, and otherwise in the buffer.
+func (l *remoteNode) awaitRoom(ctx context.Context, from caller, until int64, inWindow bool) error {
 	w := newWaiter(from)
 	if until != 0 {
 		left := time.Duration(until - l.n.sched.Exact())
@@ -295,7 +310,11 @@ func (l *remoteNode) awaitRoom(ctx context.Context, from caller, until int64) er
 		timer := time.AfterFunc(left, func() { w.wake(nil) })
 		defer timer.Stop()
 	}
-	defer l.whenRoom(func() { w.wake(nil) })()
+	when := l.whenRoom
+	if inWindow {
+		when = l.outflow.whenAcked
+	}
+	defer when(func() { w.wake(nil) })()
 	if !from.is(ctx) && ctx.Done() != nil {
 		stop := context.AfterFunc(ctx, func() { w.wake(nil) })
 		defer stop()
@@ -313,6 +332,11 @@ func (l *remoteNode) trySend(s *Signal) error {
 
 // sendTerm sends a message or exit signal to another node, connecting if need be.
 func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
+	return n.sendTyped(ctx, from, s, nil)
+}
+
+// sendTyped implements sendTerm. typed describes the value of a cast, and is otherwise nil.
+func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, typed *payload) error {
 	if from.self != nil {
 		if from.self.dead.Load() {
 			return ErrKilled
@@ -337,7 +361,7 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 		if l.isFull(s.To) {
 			err = ErrMailboxFull
 		} else {
-			err = l.send(ctx, from, s, 0, false)
+			err = l.sendSized(ctx, from, s, 0, false, l.flowSize(s, typed))
 		}
 	}
 	if err != nil {
@@ -374,7 +398,7 @@ func castRemote(ctx context.Context, h *handle, rec *record, m any, carried carr
 	if h.name != nil {
 		s.Op = OpSendName
 	}
-	err := h.node.sendTerm(ctx, from, s)
+	err := h.node.sendTyped(ctx, from, s, &rec.msg)
 	*s = Signal{}
 	signals.Put(s)
 	return err
@@ -423,6 +447,12 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	if l.isFull(h.pid) {
 		return ErrMailboxFull
 	}
+	system := c.rec == systemRecord()
+	if !system && l.outflow.anyFull.Load() { // a system message passes the limits of a mailbox
+		if err := l.refusal(h.remoteAddress()); err != nil {
+			return err
+		}
+	}
 	value := c.rec.msg.pointerIn(&c.query)
 	if !l.greeting.known.Load() {
 		if err = l.awaitHints(ctx, from, value, true, until); err == nil && !noWait(ctx) && !c.rec.foreign {
@@ -442,7 +472,6 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	}
 	pr := &pendingReply{c: c, gen: gen, rec: c.rec, l: l}
 	c.pending = pr
-	system := c.rec == systemRecord()
 	if !l.banyan.Load() || system { // a Banyan node says itself when the callee of a call is gone
 		pr.watch = watch{pid: h.pid, name: h.atom()}
 	}
@@ -564,7 +593,7 @@ func replySignal(to PID, tag Reference, term any, value any, err error) *Signal 
 	return s
 }
 
-// tellFull lets a Banyan node know that a process's mailbox is full, not more than every 50 ms for each.
+// tellFull is pushBack without flow control. It notifies a Banyan node at most every 50 ms for each process.
 func (l *remoteNode) tellFull(pid PID) {
 	if !l.banyan.Load() {
 		return

@@ -14,7 +14,7 @@ import (
 type gathered struct {
 	to   *Self // nil: there are none
 	link *remoteNode
-	pid  bool // they were sent to the process's number, not to a name
+	at   address // to which they were sent
 	list []envelope
 
 	lasted bool // the handlers of the last read did
@@ -33,8 +33,8 @@ const (
 )
 
 // gather takes a message for q. False: it is all that a read has brought, and goes into the mailbox at once.
-func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, pid bool) bool {
-	g := t.gatherFor(l, q, pid)
+func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, s *Signal) bool {
+	g := t.gatherFor(l, q, s)
 	if t.last && len(g.list) == 0 {
 		g.to = nil
 		return false
@@ -45,11 +45,11 @@ func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, pid bool) bool {
 }
 
 // gatherFor makes q the process for which messages are gathered.
-func (t *Turns) gatherFor(l *remoteNode, q *Self, pid bool) *gathered {
+func (t *Turns) gatherFor(l *remoteNode, q *Self, s *Signal) *gathered {
 	g := &t.gathered
-	if g.to != q || g.pid != pid {
+	if g.to != q || !g.at.isOf(s) {
 		t.handOver(t.coro())
-		g.to, g.link, g.pid = q, l, pid
+		g.to, g.link, g.at = q, l, addressOf(s)
 	}
 	return g
 }
@@ -82,27 +82,17 @@ func (t *Turns) handOver(co *sched.Coro) {
 		return
 	}
 	g.to = nil
-	wake, refused, err := q.putAll(g.list)
-	if wake {
-		q.wake(co, false)
-	}
-	if refused > 0 {
-		g.lost(q, refused, err)
+	if !g.link.enqueueAll(q, g.at, g.list, co) {
+		g.late(q)
 	}
 	clear(g.list)
 	g.list = g.list[:0]
 }
 
-// lost sees to messages that the process did not take.
-func (g *gathered) lost(q *Self, refused int, err error) {
+// late reports the casts for a process that has exited.
+func (g *gathered) late(q *Self) {
 	n := q.node
-	if err != ErrNoProcess {
-		n.deadLetters.Add(uint64(refused))
-		n.dropped.Add(uint64(refused))
-		g.link.tellFull(q.pid)
-		return
-	}
-	if !g.pid || n.lateCast.Load() == nil {
+	if g.at.PID.IsZero() || n.lateCast.Load() == nil {
 		return
 	}
 	for i := range g.list {
@@ -120,12 +110,38 @@ func (e *envelope) castBody() Body {
 	return Body{Kind: BodyCast, Value: reflect.NewAt(e.rec.msg.typ, e.ptr).Interface(), Type: &e.rec.asType, Carried: string(e.annotation().carried)}
 }
 
-// putAll is put for several messages. refused is how many of them the process did not take, err why.
-func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
+// enqueueAll queues the casts and plain messages that the peer has sent to q at an address. It reports false if q has
+// exited.
+func (l *remoteNode) enqueueAll(q *Self, at address, list []envelope, co *sched.Coro) bool {
+	admits := l.admitsExcess(q)
+	wake, excess, err := q.putAll(list, admits)
+	if err == ErrNoProcess {
+		return false
+	}
+	if wake {
+		q.wake(co, false)
+	}
+	if excess == 0 {
+		return true
+	}
+	if !admits {
+		l.n.deadLetters.Add(uint64(excess))
+		l.n.dropped.Add(uint64(excess))
+		for range excess {
+			l.n.overflow(q)
+		}
+	}
+	l.pushBack(q, at, err)
+	return true
+}
+
+// putAll is put for several messages. excess is how many of them did not fit, and err why. With admit they are queued
+// nevertheless.
+func (p *Self) putAll(list []envelope, admit bool) (wake bool, excess int, err error) {
 	p.mu.Lock()
 	if p.dead.Load() {
 		p.mu.Unlock()
-		return false, len(list), ErrNoProcess
+		return false, 0, ErrNoProcess
 	}
 	for i := p.takeAll(list); i < len(list); i++ {
 		n := 0
@@ -133,17 +149,17 @@ func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
 			n = p.outer.queued()
 		}
 		if why := p.take(&list[i], n, false); why != nil {
-			refused, err = refused+1, why
+			excess, err = excess+1, why
+			if admit {
+				p.takeExcess(&list[i], n)
+			}
 		}
 	}
-	if refused < len(list) {
+	if admit || excess < len(list) {
 		wake = p.schedule(list[0].rec)
 	}
 	p.mu.Unlock()
-	for range refused {
-		p.node.overflow(p)
-	}
-	return wake, refused, err
+	return wake, excess, err
 }
 
 // takeAll is take for several messages, if there is room for all of them. It returns how many it took. With mu held.

@@ -24,6 +24,9 @@ func newKernel(_ context.Context, self *Self) (*kernel, error) {
 	registerKernel.Do(func() {
 		RegisterCast[hello]("hello")
 		RegisterCast[mailboxFull]("mailbox_full")
+		RegisterCast[capacityNotice]("%capacity")
+		RegisterCast[flowMark]("flow_mark")
+		RegisterCast[flowAck]("flow_ack")
 		RegisterCast[draining]("draining")
 		RegisterCast[gaveUp]("gave_up")
 		RegisterCast[cycleProbe]("%cycle_probe")
@@ -47,12 +50,12 @@ func (hello) Cast(*kernel, *Self) error { return nil }
 
 // greeted takes note of a hello, of a drain, and of a call that was given up; false if it is another message. A peer
 // sends these only once, so they bypass the kernel's process, which may be restarting. So do queries for
-// the load and their replies, which must not wait for a turn.
-func (l *remoteNode) greeted(s *Signal) bool {
+// the load, their replies and the messages of flow control, which must not wait for a turn. t may be nil.
+func (l *remoteNode) greeted(s *Signal, t *Turns) bool {
 	if s.Name != kernelName || s.Op != OpSendName {
 		return false
 	}
-	if l.handleLoad(&s.Body) {
+	if l.handleLoad(&s.Body) || l.handleFlow(&s.Body, t) {
 		return true
 	}
 	if m, ok := s.Body.Value.(*gaveUp); ok {
@@ -73,6 +76,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 		return true
 	}
 	l.version.Store(int32(min(m.Version, math.MaxInt32)))
+	l.flowControl.Store(min(m.Version, protocol.Of(l.n)) >= protocol.FlowControl)
 	l.banyan.Store(true)
 	l.n.remotes.version.Add(1)
 	if f, ok := l.Peer.(Friend); ok {
@@ -83,7 +87,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 	return true
 }
 
-// mailboxFull tells a sending node that a process cannot take more for the moment.
+// mailboxFull tells a sending node without flow control that a process cannot take more for the moment.
 type mailboxFull struct{ PID PID }
 
 // Cast makes the next sends to that process fail at once.

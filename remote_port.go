@@ -213,7 +213,7 @@ func (r Request) Reply(ctx context.Context, v any) error {
 // deliverBody queues a message that came from another node. t may be nil.
 func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 	b := &s.Body
-	if l.greeted(s) {
+	if l.greeted(s, t) {
 		return
 	}
 	q := n.addressee(s)
@@ -265,15 +265,11 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 			e.annotate(a)
 		}
 	}
-	if t != nil && t.gather(l, q, &e, s.Op == OpSend) {
+	if t != nil && t.gather(l, q, &e, s) {
 		return
 	}
-	if _, err := q.enqueue(&e, co, false); err == ErrNoProcess {
+	if !l.enqueueAll(q, addressOf(s), []envelope{e}, co) {
 		n.tellLate(s)
-	} else if err != nil {
-		n.deadLetters.Add(1)
-		n.dropped.Add(1)
-		l.tellFull(q.pid)
 	}
 }
 
@@ -305,7 +301,7 @@ func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
 			return
 		}
 		if err != ErrNoProcess {
-			l.tellFull(q.pid)
+			l.pushBack(q, addressOf(s), err)
 		}
 	}
 	l.control(replySignal(b.From, b.Tag, b.TagTerm, nil, undelivered(err)))

@@ -14,8 +14,8 @@ import (
 // Follow lets a process hear of each worker of a pool that is started, restarted or moved, as Moved messages, until it
 // ends. What it returns is how the pool is now: no change between it and the first message is missed. The process may
 // be on any node; when the pool ends nothing more comes, so monitor it. While its mailbox is full, or the link to it,
-// the moves of a slot are kept as one, and come later; one that a full mailbox on another node refuses is lost, and the
-// next of that slot shows it: its From is not the last To.
+// the moves of a slot are kept as one, and come later; if one is lost on the way to another node, the next of that slot
+// shows it: its From is not the last To.
 func Follow(self *banyan.Self, pool banyan.Dest[*PoolServer], opts ...banyan.CallOption) (Placement, error) {
 	return banyan.Call(self, pool, follow{self.PID()}, opts...)
 }

@@ -19,7 +19,7 @@ const (
 	Crashing    Kind = "crashes repeatedly"  // a supervised child crashes repeatedly
 	HotProcess  Kind = "hot process"         // one process receives nearly all messages of its type
 	Refused     Kind = "messages refused"    // a mailbox is full, or the node's message budget is used up
-	Dropped     Kind = "casts dropped"       // messages from other nodes were dropped at a full mailbox
+	Dropped     Kind = "casts dropped"       // messages from nodes without flow control were dropped at a full mailbox
 	SlowNode    Kind = "slow node"           // goroutines wait too long for a CPU
 	Memory      Kind = "memory"              // the heap is close to Go's memory limit
 	BusyLink    Kind = "busy link"           // the send queue of a connection is large

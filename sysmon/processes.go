@@ -110,13 +110,13 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	if rate := since(g.sums.refused, refused, took); rate > 0 {
 		list = append(list, Reading{Kind: Refused, On: string(g.node.Name()), Over: true,
 			Text:   fmt.Sprintf("%.0f messages per second are refused: a mailbox is full", rate),
-			Advice: "Sort the processes by queue length to find the full mailbox."})
+			Advice: "The log entry \"mailbox full\" names the process, which may be on another node."})
 	}
 	g.sums.refused = refused
 	if lost := st.DroppedCasts - g.sums.droppedCasts; lost > 0 {
 		list = append(list, Reading{Kind: Dropped, On: string(g.node.Name()), Over: true,
-			Text:   fmt.Sprintf("%d messages from other nodes were dropped at a full mailbox; their senders got no error", lost),
-			Advice: "The log entry \"mailbox full\" names the process. Use calls or posts for messages that must arrive."})
+			Text:   fmt.Sprintf("%d messages from Erlang or older Banyan nodes were dropped at a full mailbox, with no error", lost),
+			Advice: "The log entry \"mailbox full\" names the process. Use calls from those nodes for messages that must arrive."})
 	}
 	g.sums.droppedCasts = st.DroppedCasts
 	return list

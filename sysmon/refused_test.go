@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -56,6 +57,7 @@ func TestFullSubscriber(t *testing.T) {
 func TestDroppedCastRaisesAlarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
+		protocol.Pretend(sim.Node("a@sim"), protocol.FlowControl-1) // like an Erlang node, it cannot be refused
 		pid := full(sim.Node("b@sim").Context(t.Context()), t, sim.Node("b@sim"))
 		m := sysmon.Start(sim.Node("b@sim"))
 		expect(t, m, 2*time.Second)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // Messages that arrive in one read enter the mailbox as a batch. These tests form one by stalling the connection.
@@ -58,11 +59,13 @@ func TestRemoteCallFollowsEarlierCasts(t *testing.T) {
 	})
 }
 
+// Without flow control, as from an Erlang node, what does not fit is dropped and counted.
 func TestMailboxBoundsRemoteBatches(t *testing.T) {
 	for name, limits := range map[string]banyan.Limits{"messages": {Messages: 5}, "bytes": {Bytes: 1000}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
+				protocol.Pretend(c.Node("a@sim"), protocol.FlowControl-1)
 				c.Connect()
 				a, b := c.Node("a@sim"), c.Node("b@sim")
 				_, to, release := held(t, b, banyan.Mailbox(limits))

@@ -12,11 +12,13 @@ import (
 
 const (
 	// Version is the version that this build speaks.
-	Version = 10
+	Version = 11
 	// Oldest is the lowest version that it accepts.
 	Oldest = 9
 	// KeepsTypes is the first version that takes the Go types of untyped values: plain messages, arguments and results.
 	KeepsTypes = 10
+	// FlowControl is the first version whose casts are refused at the sender, and not dropped at a full mailbox.
+	FlowControl = 11
 )
 
 type pretended int

@@ -82,7 +82,7 @@ func (p *Parcel) HandedOff() bool { return p.handoff == handoffSent }
 // AwaitCasts returns when a call can no longer overtake the casts of its sender. It does not wait for a cast that the
 // receiver has refused, or for those behind it. A zero deadline is none.
 //
-// A handoff that was sent proves nothing, because a full mailbox on another node drops it silently. So if a cast's
+// A handoff that was sent proves nothing, because a node of an older release may drop it silently. So if a cast's
 // handler calls the waiting process, the cycle ends with a timeout.
 func (c *Outbox) AwaitCasts(ctx context.Context, from, to, key string, deadline time.Time) error {
 	id := routeID{from: from, to: to, key: key, urgent: true}
