@@ -12,17 +12,24 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 // A scope whose mailbox is full of other things for a while sees the same as the others afterwards, whenever that was.
 func TestFullMailbox(t *testing.T) {
+	t.Run("refused", func(t *testing.T) { testFullMailbox(t, protocol.Version) })
+	t.Run("dropped", func(t *testing.T) { testFullMailbox(t, protocol.FlowControl-1) })
+}
+
+func testFullMailbox(t *testing.T, version int) {
 	for _, begins := range []time.Duration{time.Second, 9950 * time.Millisecond, 9990 * time.Millisecond, 10 * time.Second} {
 		t.Run(begins.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
 				a, b := c.Node("a@sim"), c.Node("b@sim")
+				protocol.Pretend(a, version)
 				actx, bctx := start(t, a, pg.Default), b.Context(t.Context())
 				small := func(parent *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID, error) {
 					return pg.Default.Launch(parent, append(opts, banyan.Mailbox(banyan.Limits{Messages: 16}))...)
@@ -34,6 +41,12 @@ func TestFullMailbox(t *testing.T) {
 				<-time.After(begins)
 				scope, _ := b.Whereis("pg")
 				far, near := banyantest.NewProbe(t, b), banyantest.NewProbe(t, a)
+				refuses := version >= protocol.FlowControl
+				if refuses { // or else the notice would be lifted within a millisecond
+					if err := banyan.Suspend(bctx, scope); err != nil {
+						t.Fatal(err)
+					}
+				}
 				for range 1000 { // most find no room
 					_ = banyan.Send(banyan.NoWait(actx), scope, "junk")
 				}
@@ -43,7 +56,12 @@ func TestFullMailbox(t *testing.T) {
 					}
 					<-time.After(4 * time.Millisecond)
 				}
-				if b.Stats().Overflows == 0 {
+				if refuses {
+					if err := banyan.Resume(bctx, scope); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if a.Stats().Overflows+b.Stats().Overflows == 0 {
 					t.Fatal("the mailbox was never full")
 				}
 				<-time.After(time.Minute)
