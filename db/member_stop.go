@@ -24,7 +24,7 @@ type lifecycle struct {
 	started   atomic.Bool // Start has succeeded
 	startedAt time.Time   // set before started
 	detach    func()      // undoes attach; set before started
-	retiring  sync.Once
+	retiring  slowOnce
 	release   func() // removes the member from package stophook
 
 	mu      sync.Mutex

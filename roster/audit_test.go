@@ -4,6 +4,7 @@ package roster_test
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"sync"
 	"testing"
@@ -32,7 +33,7 @@ type audit struct {
 	exposed map[string]bool
 	stopped map[string]bool // keys whose state may be on its way to another node
 
-	handled, excused int
+	handled, refused, excused int
 }
 
 type outcome struct {
@@ -146,6 +147,8 @@ func (a *audit) endEpisode(reset func(keys []string)) {
 			case o.judged:
 			case o.handled && o.err == nil:
 				a.handled++
+			case errors.Is(o.err, banyan.ErrMailboxFull) && !o.handled:
+				a.refused++
 			case a.excuses(s):
 				a.excused++
 			default:

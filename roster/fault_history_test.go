@@ -60,9 +60,9 @@ func (h *faultHistory) run() {
 		h.audit.endEpisode(h.remove)
 		h.episode(pick(h.r, episodes))
 	}
-	h.t.Logf("%d messages were handled, and %d are excused", h.audit.handled, h.audit.excused)
-	if h.audit.handled < 3*h.audit.excused {
-		h.t.Error("faults excuse too much")
+	h.t.Logf("%d messages were handled, %d refused, and %d are excused", h.audit.handled, h.audit.refused, h.audit.excused)
+	if h.audit.refused == 0 || h.audit.handled < 3*h.audit.excused {
+		h.t.Error("no mailbox was full, or faults excuse too much")
 	}
 	for _, m := range h.nodes {
 		h.check(supervisor.Stop(m.ctx, m.top, nil, banyan.Timeout(time.Minute)))

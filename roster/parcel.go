@@ -110,7 +110,8 @@ func (t *attempt) inherit(self *banyan.Self) {
 	self.Inherit(leftovers)
 }
 
-// fetchParcel asks for the next part of a parcel: first its state, then its casts. It may be repeated. Fields may be added.
+// fetchParcel asks for the next part of a parcel: first its state, then its casts. It may be repeated.
+// Fields may be added.
 type fetchParcel struct {
 	Key         string
 	Fetch       uint64 // the same for all parts

@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/stophook"
 )
 
 var (
@@ -157,15 +158,26 @@ func (s *Sim) Drain(name string) {
 // Kill stops a node without a drain: see [banyantest.Sim.Kill].
 func (s *Sim) Kill(name string) {
 	s.t.Helper()
-	s.program(name).takeOver()
-	s.Sim.Kill(name)
+	s.crash(name, s.Sim.Kill)
 }
 
 // PowerOff is Kill without a reset of the connections: see [banyantest.Sim.PowerOff].
 func (s *Sim) PowerOff(name string) {
 	s.t.Helper()
-	s.program(name).takeOver()
-	s.Sim.PowerOff(name)
+	s.crash(name, s.Sim.PowerOff)
+}
+
+// crash ends a node, and closes its databases, whose files the exit of a program would release. The other nodes see
+// nothing of that.
+func (s *Sim) crash(name string, end func(name string)) {
+	s.t.Helper()
+	p := s.program(name)
+	p.takeOver()
+	databases := stophook.All(p.members.Node())
+	end(name)
+	for _, d := range databases {
+		_ = d.Close() // a crash reports nothing
+	}
 }
 
 // Pause suspends a node for d, as SIGSTOP does, and returns when it continues. Use [time.AfterFunc] to act meanwhile.
