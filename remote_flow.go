@@ -5,8 +5,8 @@ package banyan
 // Flow control keeps a cast or plain message from another Banyan node from being dropped at a full mailbox.
 //
 //  1. The receiving node queues the message beyond the limit, and sends a capacityNotice for its address.
-//  2. The sending node refuses messages to that address, as a local mailbox would, until a second notice lifts the first.
-//  3. A window bounds what was sent before the first notice arrived. The sending node counts bytes, and sends a flowMark
+//  2. The sending node refuses messages to that address, as a local mailbox would, until the notice is lifted.
+//  3. A window bounds what was sent before the notice arrived. The sending node counts bytes, and sends a flowMark
 //     now and then. The flowAck follows the notices that earlier messages have caused.
 //
 // The reader acknowledges what it has queued, not what was handled, so a slow process never closes the window.
