@@ -34,6 +34,9 @@ func (n *Node) Stop(ctx context.Context) error {
 	return n.stopErr
 }
 
+// Stopping reports whether Stop has been called.
+func (internals) Stopping(n *Node) bool { return n.stopBegun.Load() }
+
 // AtStop registers f to be called when the node stops, before its processes get the exit signal. Hooks run in
 // reverse order of registration. Package app uses one to stop supervision trees gracefully. f must return promptly
 // once its context is done.

@@ -5,6 +5,7 @@ package banyan
 import (
 	"reflect"
 	"strings"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
@@ -125,6 +126,26 @@ func (p *Self) enqueueFirst(e *envelope) {
 	p.inner.add(e)
 	p.batch.Add(1)
 	p.stats.in++
+}
+
+// InheritFirst is Inherit for casts without a Due time, which precede all queued messages. Call it on the
+// server's turn.
+func (internals) InheritFirst(p *Self, list []Leftover) {
+	var inherited []envelope
+	for _, l := range list {
+		if e, ok := p.envelopeOf(l); ok {
+			inherited = append(inherited, e)
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.inner == nil {
+		p.inner = newBuffer()
+	}
+	p.inner.env = slices.Insert(p.inner.env, p.inner.pos, inherited...)
+	p.inner.downs = nil
+	p.batch.Add(int32(len(inherited)))
+	p.stats.in += uint64(len(inherited))
 }
 
 // awaits reports whether a timer is to send such a note.

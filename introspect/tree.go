@@ -58,7 +58,7 @@ const (
 )
 
 // supervising are the types of processes that have children, and what those are called that have no name.
-var supervising = map[string]string{"*supervisor.Server": "supervisor", "*route.PoolServer": "pool",
+var supervising = map[string]string{"*supervisor.Server": "supervisor", "*route.PoolServer": "pool", "*route.host": "workers",
 	"*place.agentServer": "distributed trees", "*place.keeper": "local children", "*roster.agent": "roster"}
 
 // Trees returns the supervision trees of a node, or of all nodes if node is "".

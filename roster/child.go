@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/roster/internal/handover"
+	"github.com/banyan-go/banyan/internal/handover"
 )
 
 // A node claims a key before it starts it, and starts it when all present peers have acknowledged the claim and none

@@ -5,14 +5,11 @@ package roster
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -26,8 +23,7 @@ func init() {
 }
 
 const (
-	maxCastSize = 16 << 20 // a larger cast is handled by the old process
-	partSize    = 1 << 20
+	partSize = 1 << 20
 
 	fetchTimeout = 30 * time.Second // for one part
 	fetchTries   = 3
@@ -38,7 +34,7 @@ const (
 // contents is what a process has left for its successor.
 type contents struct {
 	state packedState
-	casts []packedCast
+	casts []leftover.Cast
 }
 
 func (c contents) isEmpty() bool { return c.state.isZero() && len(c.casts) == 0 }
@@ -60,65 +56,9 @@ type parcel struct {
 	fetchedAt time.Time
 }
 
-// packedCast is an encoded banyan.Leftover. Fields may be added.
-type packedCast struct {
-	Name        string
-	Fields      int
-	Data, Exact []byte // see MarshalExact in package etf
-	Carried     string
-}
-
-func (c packedCast) size() int { return len(c.Name) + len(c.Data) + len(c.Exact) + len(c.Carried) }
-
-// pack encodes as many casts as it can. It omits those of timers, which belong to the old state.
-func pack(leftovers []banyan.Leftover) (casts []packedCast, failure error) {
-	for _, l := range leftovers {
-		if hooks.FromTimer(l) {
-			continue
-		}
-		c, err := packCast(l)
-		if err != nil {
-			failure = fmt.Errorf("%T: %w", l.Note, err)
-			continue
-		}
-		casts = append(casts, c)
-	}
-	return casts, failure
-}
-
-func packCast(l banyan.Leftover) (c packedCast, err error) {
-	c.Carried = string(*hooks.Carried(&l))
-	c.Name, c.Fields = l.Name()
-	if c.Name == "" {
-		return c, banyan.ErrNotRegistered
-	}
-	c.Data, c.Exact, err = friend.Of[etf.Encoder]().MarshalExact(l.Note)
-	if err != nil && c.Exact == nil { // a NaN, for example, has only the exact form
-		return c, err
-	}
-	if c.size() > maxCastSize {
-		return c, fmt.Errorf("it has %d bytes, and the limit is %d", c.size(), maxCastSize)
-	}
-	return c, nil
-}
-
 // inherit queues casts ahead of all other messages. Only a constructor may call it.
 func (t *attempt) inherit(self *banyan.Self) {
-	var leftovers []banyan.Leftover
-	var failure error
-	for _, c := range t.inherited.casts {
-		l, known := hooks.NewLeftover(self, c.Name, c.Fields)
-		err := banyan.ErrNotRegistered
-		if known {
-			err = friend.Of[etf.Encoder]().UnmarshalExact(c.Data, c.Exact, l.Note, self.Node())
-		}
-		if err != nil {
-			failure = fmt.Errorf("%s: %w", c.Name, err)
-			continue
-		}
-		*hooks.Carried(&l) = carry.Set(c.Carried)
-		leftovers = append(leftovers, l)
-	}
+	leftovers, failure := leftover.Unpack(self, t.inherited.casts)
 	if failure != nil {
 		t.agent.log.Error("casts lost: this build cannot decode them",
 			"key", t.key, "messages", len(t.inherited.casts)-len(leftovers), "error", failure)
@@ -137,7 +77,7 @@ type fetchParcel struct {
 // parcelPart is the reply to a fetchParcel. Fields may be added.
 type parcelPart struct {
 	State packedState // with a part of its Data
-	Casts []packedCast
+	Casts []leftover.Cast
 	More  bool
 }
 
@@ -162,7 +102,7 @@ func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
 	}
 	end := m.Offset
 	for size := len(state.Data); end < len(p.casts) && size < partSize; end++ {
-		size += p.casts[end].size()
+		size += p.casts[end].Size()
 	}
 	if end == len(p.casts) {
 		p.fetch, p.fetchedAt = m.Fetch, time.Now()

@@ -12,8 +12,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/handover"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/restart"
-	"github.com/banyan-go/banyan/roster/internal/handover"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -40,7 +41,7 @@ type attempt struct {
 	report     atomic.Uint32 // a handover.Report
 	withdrawn  atomic.Bool
 	released   banyan.Latch
-	left       atomic.Pointer[[]packedCast] // set before a departing process exits
+	left       atomic.Pointer[[]leftover.Cast] // set before a departing process exits
 	ended      atomic.Bool
 
 	stateRefused atomic.Bool // this build cannot decode the inherited state

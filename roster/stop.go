@@ -8,7 +8,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/roster/internal/handover"
+	"github.com/banyan-go/banyan/internal/handover"
+	"github.com/banyan-go/banyan/internal/leftover"
 )
 
 // This file gives package handover its facts, and applies its decisions.
@@ -138,7 +139,7 @@ func (c courier) Accepts(casts []banyan.Leftover) bool {
 	if c.expires {
 		return len(casts) == 0 && c.isIdle(time.Now())
 	}
-	_, err := pack(casts)
+	_, err := leftover.Pack(casts)
 	return err == nil
 }
 
@@ -155,7 +156,7 @@ func (c courier) Park() {
 }
 
 func (c courier) Take(leftovers []banyan.Leftover) {
-	casts, err := pack(leftovers)
+	casts, err := leftover.Pack(leftovers)
 	if err != nil {
 		c.agent.log.Error("casts lost: they cannot be sent to another node", "key", c.key, "error", err)
 	}

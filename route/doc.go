@@ -31,21 +31,25 @@
 //
 // # Concurrency
 //
-// A Router is safe for concurrent use and has no goroutine. A pool is a process.
+// A Router is safe for concurrent use and has no goroutine. A pool has one coordinator, and a process on each node.
 //
 // # Guarantees
 //
 //   - A routed message is handled at most once unless it is Idempotent, and each call returns one reply or one error.
 //     When nothing is in flight, Sent is the sum of the other counts in [Stats].
 //   - Routers stop sending to a node as soon as their own node knows that it is draining. After
-//     banyan.Node.SetDraining, which package cluster calls, that takes one round trip.
+//     banyan.Node.SetDraining, which package cluster calls, that takes one round trip. The workers of a pool keep
+//     their keys until they have moved, and serve if no others are left.
 //   - Ejection keeps at least the configured share of targets, and always at least one.
 //   - Routers with the same targets choose the same one for a key, unless a target is overloaded or new. When a target
-//     is added or removed, only its keys move; those of a new target move during its slow start.
+//     is added or removed, only its keys move; those of a new target move during its slow start. In a pool, keys
+//     follow a worker that moves.
+//   - When a worker moves or its pool stops, each message that a router has accepted for it is handled once.
+//   - A pool survives the loss or drain of any node, if another has called Pool.
 //   - A worker that exits because its node stops or is lost does not count as a crash. If no node is eligible, the pool
 //     waits for one.
 //   - User functions are called without locks, and a panic in one does not stop the router or the pool.
-//   - A pool exits after its workers. They are killed if they take longer than its Patience.
+//   - A pool exits after its workers. They are killed if a message or Terminate takes longer than its Patience.
 //   - A pool's restart intensity counts crashes on all nodes together, except on those that it has set aside.
 //     With Backoff, it counts none.
 //   - Rebalancing always terminates.
@@ -56,13 +60,12 @@
 // servers do not report these. [LeastLoaded] also asks the targets' nodes before long calls, but a target can get busy
 // between the answer and the call.
 //
-// A pool runs on one node and exits with it, as do its workers; something else must start it on another node. After a
-// lost connection, a worker may run until its own node detects the loss. Use package place for a process that must run
-// at most once.
+// Each side of a partition runs all workers of a pool. Use package place for a process that must run at most once. A
+// cast to a worker's Ref, and not through a router or Broadcast, is lost if that worker has moved.
 //
 // # Costs
 //
 // Choosing a target scans all targets once or twice under a lock, which suits up to a few hundred. While messages flow,
-// the list of targets is refreshed every 50 ms. Before a long call, LeastLoaded asks up to eight nodes, which usually
-// takes one or two round trips.
+// the list of targets is refreshed every 50 ms; a pool sends its changes instead. Before a long call, LeastLoaded asks
+// up to eight nodes, which usually takes one or two round trips.
 package route

@@ -27,7 +27,8 @@ type follow struct{ PID banyan.PID }
 
 // follower is a process that hears of moves.
 type follower struct {
-	pid banyan.PID
+	pid      banyan.PID
+	standsBy bool // it is a supervised server of the pool
 	// owed is what could not be sent because its mailbox, or the link to it, was full: the moves of a slot as one. So
 	// it is never more than the pool has slots.
 	owed map[int]Moved
@@ -49,7 +50,6 @@ func (m follow) Call(p *PoolServer, self *banyan.Self) (Placement, error) {
 
 // tell tells that a slot has another process.
 func (p *PoolServer) tell(self *banyan.Self, m Moved) {
-	p.toldUser(self, m)
 	for _, f := range p.followers {
 		if old, waits := f.owed[m.Slot]; waits {
 			f.owe(Moved{m.Pool, m.Slot, old.From, m.To, m.Why})

@@ -13,6 +13,9 @@ import (
 // overloaded (see Bound). All routers over the same targets choose alike. When a target comes or goes only its own keys
 // move: at once if it goes, and little by little, in the time of its SlowStart, if it comes; in that time routers may differ about
 // those that are about to move. Explain and OnChange tell. This is no promise that one target alone handles a key: package place keeps that.
+//
+// Over the [Workers] of a pool, a key belongs to a slot, and follows its worker to another node. Casts then ignore
+// Bound, so those of one sender and key are handled in order, unless the worker crashes, is lost or has a full mailbox.
 func (r *Router[S]) Key(key string) banyan.Via[S] { return keyed[S]{r, balance.Hash(key)} }
 
 type keyed[S any] struct {

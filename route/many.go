@@ -13,6 +13,11 @@ import (
 // Broadcast casts a note to all. It tries each one, and the error holds all that failed. Those that can have it at once
 // do so first; then it waits, as long as ctx allows, for links that are full or have to be made.
 func Broadcast[S any, M banyan.Note[S]](ctx context.Context, to banyan.Many[S], m M) error {
+	if pool := directoryBehind(banyan.NodeOf(ctx), to); pool != nil {
+		if view := pool.beginCast(); view != nil {
+			defer view.endCast()
+		}
+	}
 	refs, err := to.ResolveAll(ctx)
 	if err != nil {
 		return err

@@ -20,6 +20,15 @@ var ErrNoNode = errors.New("no node can have a worker of the pool")
 // ErrFollowers: a thousand processes follow the pool already.
 var ErrFollowers = errors.New("too many processes follow the pool")
 
+// ErrMoved matches the exit reason of a worker that has a successor. So does [banyan.ErrShutdown].
+var ErrMoved = errors.New("the worker has moved to another node")
+
+// ErrRemoved matches the exit reason of a worker that has no successor, because its pool is stopping or has become
+// smaller. So does [banyan.ErrShutdown].
+var ErrRemoved = errors.New("the worker has been removed from the pool")
+
+const defaultPatience = 5 * time.Second
+
 // Domain is what a pool spreads its workers over: see Spread.
 type Domain uint8
 
@@ -31,7 +40,7 @@ const (
 	Zone
 )
 
-// PoolOption changes a pool: Spread, Where, Over, Intensity, Backoff, Pace, Grace, Patience, StartTimeout, OnMove.
+// PoolOption changes a pool: Spread, Where, Over, Intensity, Backoff, Pace, Patience, StartTimeout, OnMove.
 type PoolOption interface{ pool(*poolConfig) }
 
 type poolConfig struct {
@@ -41,14 +50,14 @@ type poolConfig struct {
 	options restart.Options
 	backoff *restart.Backoff // nil: workers restart at once
 	pace    time.Duration
-	grace   time.Duration
 	// patience is how long workers may take to end with the pool.
 	patience     time.Duration
 	startTimeout time.Duration // 0 unless the option is given
 	onMove       func(Moved)
-	// start starts one worker, retired asks one to end when its queue is empty. They know the type of the servers.
-	start  func(c *poolConfig, self *banyan.Self, node banyan.Atom) (banyan.PID, error)
-	retire func(self *banyan.Self, pid banyan.PID) error
+	spawn        spawnFunc
+	// For a node without a host: spawnLinked starts a worker, and retire stops one after its queued messages.
+	spawnLinked func(ctx context.Context, node banyan.Atom) (banyan.PID, error)
+	retire      func(self *banyan.Self, pid banyan.PID) error
 }
 
 type poolOption func(*poolConfig)
@@ -79,16 +88,12 @@ func Intensity(n int, period time.Duration) PoolOption {
 }
 
 // Pace is the time between two moves of workers that run; 200 ms by default, or less in a pool so large that its moves
-// would take more than 4 s. Lost workers are replaced at once.
+// would take more than 4 s. Lost workers, and those of a node that drains, are replaced at once.
 func Pace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.pace = d }) }
 
-// Grace is how long a worker that was moved still takes messages of routers which have not heard of it; 1 s by default. Then
-// it ends when it has handled what is queued and has given the replies that it has deferred, or else after 30 s
-// or its Patience, whichever is longer.
-func Grace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.grace = d }) }
-
-// Patience is how long workers may take to end when the pool does, all of them at once; 5 s by default. Then they are killed. The pool's own
-// end, and so its supervisor's, waits for theirs. banyan.Node.Stop may kill them sooner.
+// Patience is how long a worker may take, when the pool stops, for each queued message, for its deferred replies, and
+// for Terminate; 5 s by default. Then it is killed. In a drain, it is the time for deferred replies. The pool's exit
+// waits for the workers. banyan.Node.Stop may kill them sooner.
 func Patience(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.patience = d }) }
 
 // Moved tells that a worker's slot has another process now. It is an event of a pool: see OnMove and Follow.
@@ -107,25 +112,21 @@ func OnMove(f func(Moved)) PoolOption { return poolOption(func(c *poolConfig) { 
 // The pool's process has the name too: Workers(name, node) are its workers, for a router or banyan.CallAll.
 //
 // A worker that crashes is restarted, where there is most room. When a node is lost its workers are started elsewhere; when one
-// joins it gets its share. A worker that moves is started at its new place first, and the old one ends after it has handled its
-// messages. On the way there may be more workers than size. See [StartTimeout] for a slow constructor.
+// joins it gets its share. A worker that moves is started at its new place first, and takes over the queued messages of
+// the old one, whose Terminate gets [ErrMoved]. On the way there may be more workers than size. See [StartTimeout] for
+// a slow constructor.
+//
+// Any number of nodes may supervise the pool, and it is one pool of size workers. It stops when the last of those
+// supervisors stops it. If that node is lost, drains or stops instead, any node that has called Pool takes over.
 func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, error), size int, opts ...PoolOption) supervisor.Spec {
 	Register(name, start)
 	c := poolConfig{
-		name: name, plan: planner{size: size}, grace: time.Second, patience: 5 * time.Second,
+		name: name, plan: planner{size: size}, patience: defaultPatience,
 		options: restart.Options{Strategy: restart.OneForOne, Intensity: 3, Period: 5 * time.Second},
 		pace:    min(200*time.Millisecond, 4*time.Second/time.Duration(max(size, 1))),
-		start: func(c *poolConfig, self *banyan.Self, node banyan.Atom) (banyan.PID, error) {
-			if node == self.Node().Name() {
-				ref, err := banyan.Spawn(self, start, banyan.Linked(), banyan.StartTimeout(c.startTimeout))
-				return ref.PID(), err
-			}
-			ctx, stop := whileItAnswers(self, node)
-			defer stop()
-			ref, err := banyan.SpawnAt[S](banyan.Within(ctx, c.remoteStartTimeout()), node, name, banyan.Linked())
-			if err != nil && self.Err() == nil && errors.Is(context.Cause(ctx), banyan.ErrNoConnection) {
-				err = context.Cause(ctx)
-			}
+		spawn:   spawnerOf(start),
+		spawnLinked: func(ctx context.Context, node banyan.Atom) (banyan.PID, error) {
+			ref, err := banyan.SpawnAt[S](ctx, node, name, banyan.Linked())
 			return ref.PID(), err
 		},
 		retire: func(self *banyan.Self, pid banyan.PID) error {
@@ -139,13 +140,14 @@ func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, erro
 	for _, o := range opts {
 		o.pool(&c)
 	}
+	constructorOf(name).config.Store(&c)
 	return supervisor.Spec{
 		ID: name, Kind: supervisor.KindSupervisor,
 		Start: func(parent *banyan.Self, base ...banyan.SpawnOption) (banyan.PID, error) {
 			base = append([]banyan.SpawnOption{banyan.Name(banyan.Atom(name)), banyan.TrapExits()}, base...)
-			by := parent.PID()
+			takeNameFromStandIn(parent.Node(), name)
 			ref, err := banyan.Spawn(parent, func(_ context.Context, self *banyan.Self) (*PoolServer, error) {
-				return startPool(self, c, by)
+				return startPool(self, c)
 			}, base...)
 			return ref.PID(), err
 		},

@@ -49,7 +49,7 @@ func (p *PoolServer) nextMove(bad map[banyan.Atom]string) (from, to banyan.Atom,
 			reserved[p.delays[i].node]++
 		}
 	}
-	nodes, count := p.cfg.nodes.List(), p.count()
+	nodes, count := p.nodes(), p.count()
 	for {
 		from, to, why, ok = p.cfg.plan.move(nodes, count, bad)
 		if !ok || reserved[to] == 0 {

@@ -82,37 +82,6 @@ func TestPoolWaitsForItsWorkers(t *testing.T) {
 	}
 }
 
-// A pool lives on one node. When that is lost its workers end too, wherever they are, and a pool that is started on another node has
-// all it needs.
-func TestPoolEndsWithItsNode(t *testing.T) {
-	bubble(t, 1, four, func(t *testing.T, c *banyantest.Sim) {
-		a, _ := pool(t, c, 8)
-		p := explain(t, a)
-		c.Kill("a@sim")
-		sleep(time.Second)
-		for _, s := range p.Slots {
-			if s.PID.Node == "a@sim" {
-				continue
-			}
-			if _, alive := c.Node(string(s.PID.Node)).Info(s.PID); alive {
-				t.Error("a worker outlived the pool:", s)
-			}
-		}
-		b := c.Node("b@sim")
-		if _, err := supervisor.New("top", supervisor.OneForOne, route.Pool("clerk", newClerk, 6)).Start(b); err != nil {
-			t.Fatal(err)
-		}
-		count := map[banyan.Atom]int{}
-		q, err := route.Explain(outside(b), banyan.At[*route.PoolServer]("clerk", "b@sim"))
-		for _, s := range q.Slots {
-			count[s.PID.Node]++
-		}
-		if err != nil || count["b@sim"] != 2 || count["c@sim"] != 2 || count["d@sim"] != 2 {
-			t.Error(count, err)
-		}
-	})
-}
-
 // A node that is stopped in good order takes its workers with it, which is no crash of theirs: they are started elsewhere.
 func TestPoolNodeStops(t *testing.T) {
 	bubble(t, 1, four, func(t *testing.T, c *banyantest.Sim) {

@@ -12,13 +12,18 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
-// stopTimeout is how long a worker that was moved away may take for what it has queued, before it is told to end anyway.
-const stopTimeout = 30 * time.Second
-
 // balance starts the workers that wait for a node. Then it moves one, if that makes things more even, and looks again
 // after the pace.
 func (p *PoolServer) balance(self *banyan.Self) {
+	if !p.leads {
+		p.takeLead(self)
+		return
+	}
+	p.attachAll(self)
 	p.fill(self)
+	if !p.leads || self.Ending() {
+		return
+	}
 	bad := p.failures()
 	if len(bad) > 0 {
 		p.soon(self, badFor) // they will be of use again
@@ -30,11 +35,13 @@ func (p *PoolServer) balance(self *banyan.Self) {
 	i := slices.IndexFunc(p.slots, func(s slot) bool { return p.running(s.pid) && s.pid.Node == from })
 	old := p.slots[i].pid
 	if err := p.startAt(self, i, to, why); err == nil {
-		p.leaving[old] = true
-		self.SendAfter(p.cfg.grace, retiring{pid: old})
 		logqueue.Of(self.Node()).Info("worker moved", "pool", p.cfg.name, "slot", i, "from", old.String(), "to", p.slots[i].pid.String(), "why", why)
-	} else if p.constructorFailed(self, to, err, 0) {
+	} else if p.leads && p.constructorFailed(self, to, err, 0) {
 		p.restarts.setAside(to, time.Now())
+	}
+	if p.isDraining(from) { // its time is limited
+		self.SendAfter(0, balanceNow{})
+		return
 	}
 	p.soon(self, p.cfg.pace)
 }
@@ -44,32 +51,49 @@ func (p *PoolServer) running(pid banyan.PID) bool {
 	return ok
 }
 
-// retire ends a worker that was moved away: first behind what it has queued, later at once, at last by a kill. A step
-// that finds the link full is tried again.
-func (p *PoolServer) retire(self *banyan.Self, m retiring) {
-	if !p.leaving[m.pid] {
+func (p *PoolServer) isDraining(node banyan.Atom) bool {
+	info, _ := stateOf(p.nodes(), node)
+	return info.State == Draining
+}
+
+// dismissal is a worker that has been told to stop.
+type dismissal struct {
+	dismiss
+	retires bool // it has no host and is fenced, but has yet to get the request to stop
+}
+
+// dismiss stops a worker that has no slot any more.
+func (p *PoolServer) dismiss(self *banyan.Self, d dismiss) {
+	m := dismissal{dismiss: d}
+	p.leaving[m.PID] = m
+	if !p.isHostless(m.PID) {
+		p.sendDismissal(self, m)
 		return
 	}
-	var err error
-	switch m.step {
-	case retireQueued:
-		err = p.cfg.retire(self, m.pid)
-	case retireNow:
-		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrShutdown)
-	default:
-		logqueue.Of(self.Node()).Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", m.pid.String())
-		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrKill)
+	beginFence(self, p.cfg.name, []replacement{{m.PID, m.Successor}}, func() {
+		if _, leaves := p.leaving[m.PID]; leaves {
+			m.retires = true
+			p.leaving[m.PID] = m
+			p.sendDismissal(self, m)
+		}
+	})
+}
+
+// repeatDismissals makes up for a connection that was full, and reports a drain that has begun since.
+func (p *PoolServer) repeatDismissals(self *banyan.Self) {
+	for _, m := range p.leaving {
+		p.sendDismissal(self, m)
 	}
+}
+
+func (p *PoolServer) sendDismissal(self *banyan.Self, m dismissal) {
 	switch {
-	case err != nil && m.step == retireQueued && !full(err):
-		logqueue.Of(self.Node()).Warn("worker cannot be retired", "pool", p.cfg.name, "pid", m.pid.String(), "error", err.Error())
-		m.step++
-		self.SendAfter(0, m)
-	case err != nil:
-		self.SendAfter(look, m)
-	default:
-		m.step = min(m.step+1, retireKill)
-		self.SendAfter(max(stopTimeout, p.cfg.patience), m)
+	case !p.isHostless(m.PID):
+		m.Urgent = p.isDraining(m.PID.Node)
+		_ = banyan.Cast(banyan.NoWait(self), hostAt(p.cfg.name, m.PID.Node), m.dismiss) // it is repeated
+	case m.retires && p.cfg.retire(self, m.PID) == nil:
+		m.retires = false
+		p.leaving[m.PID] = m
 	}
 }
 
@@ -80,10 +104,13 @@ func full(err error) bool {
 
 type explain struct{}
 
-func (explain) Call(p *PoolServer, _ *banyan.Self) (Placement, error) {
+func (m explain) Call(p *PoolServer, self *banyan.Self) (Placement, error) {
+	if !p.leads {
+		return callPool[Placement](self, p.leader, m)
+	}
 	e := Placement{
 		Pool: p.cfg.name, Size: len(p.slots), Restarts: p.restarts.count(time.Now()),
-		Nodes: p.cfg.plan.candidates(p.cfg.nodes.List(), p.count(), p.failures()),
+		Nodes: p.cfg.plan.candidates(p.nodes(), p.count(), p.failures()),
 	}
 	for i, s := range p.slots {
 		info := SlotInfo{Slot: i, Why: s.why}

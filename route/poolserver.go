@@ -20,18 +20,27 @@ import (
 	"github.com/banyan-go/banyan/supervisor"
 )
 
-// PoolServer is the state of a running pool: see Pool. All of it belongs to the pool's process.
+// PoolServer is the state of a pool's coordinator: see Pool. All of it belongs to the pool's process.
 // Invariant: byPID has the slots that run; leaving has the workers that were moved away and have not ended.
 type PoolServer struct {
-	cfg       poolConfig
-	parent    banyan.PID
+	cfg     poolConfig
+	node    *banyan.Node
+	standIn bool // its host has started it, and it has no supervisor
+
+	leads         bool       // see poollead.go; only then does it have workers and members
+	published     bool       // the hosts have been sent all slots
+	wasStopped    bool       // a node has stopped the pool while this stand-in could not be reached
+	leader        banyan.PID // the coordinator, if this server stands by
+	leaderMonitor banyan.Reference
+	members       map[banyan.Atom]member
+	monitors      map[banyan.PID]banyan.Reference // of the workers that have a host
+
 	restarts  restartLog
 	slots     []slot
 	delays    []slotDelay // by slot
 	byPID     map[banyan.PID]int
 	perNode   map[banyan.Atom]int // counts byPID, because each start needs it; has no zeros
-	list      *workerList
-	leaving   map[banyan.PID]bool
+	leaving   map[banyan.PID]dismissal
 	bad       map[banyan.Atom]nodeFailure
 	moving    bool                           // a balance message is on its way
 	followers map[banyan.Reference]*follower // by their monitors
@@ -45,6 +54,10 @@ type slot struct {
 	why     string
 	waiting bool      // for a node that may have it: see fill
 	due     time.Time // when its backoff is over; zero unless it waits for that
+
+	// Valid while it runs: see workerInfo.
+	predecessor banyan.PID
+	started     int64
 }
 
 // nodeFailure is why a node was not able to start a worker, and until when it is not asked again.
@@ -69,23 +82,9 @@ type (
 	lookNow    struct{}
 	retry      struct{ slot int }
 	remind     struct{}
-	// retiring: a worker that was moved had its grace.
-	retiring struct {
-		pid  banyan.PID
-		step retireStep
-	}
 )
 
-// retireStep is how a worker that was moved is told to end, each step if the one before did not help.
-type retireStep uint8
-
-const (
-	retireQueued retireStep = iota // behind what it has queued
-	retireNow                      // by an exit signal
-	retireKill
-)
-
-func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer, error) {
+func newPoolServer(self *banyan.Self, c poolConfig) (*PoolServer, error) {
 	if err := c.options.Validate(); err != nil {
 		return nil, err
 	}
@@ -99,33 +98,51 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 		c.nodes = Links(self.Node())
 	}
 	p := &PoolServer{
-		cfg: c, parent: parent, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
-		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]nodeFailure{},
-		perNode: map[banyan.Atom]int{}, list: &workerList{bySlot: make([]banyan.PID, c.plan.size)},
+		cfg: c, node: self.Node(), slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
+		leaving: map[banyan.PID]dismissal{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]nodeFailure{},
+		perNode: map[banyan.Atom]int{}, members: map[banyan.Atom]member{}, monitors: map[banyan.PID]banyan.Reference{},
 		delays:   make([]slotDelay, c.plan.size),
 		restarts: restartLog{intensity: c.options.Intensity, period: c.options.Period, aside: map[banyan.Atom]exclusion{}},
 	}
-	if err := p.begin(self); err != nil {
-		p.Terminate(self, err) // some may run, and trap exits
-		return nil, err
-	}
-	p.begun(self)
+	self.MonitorNodes(true)
 	if clock, pid := doze.Of(self.Node()), self.PID(); clock != nil {
 		self.Go(clock.Repeat(look, func(ctx context.Context) { _ = banyan.Send(ctx, pid, lookNow{}) }))
 	} else {
 		self.Every(look, lookNow{})
 	}
+	return p, c.nodes.Watch(self)
+}
+
+// startPool is the constructor of a supervised server.
+func startPool(self *banyan.Self, c poolConfig) (*PoolServer, error) {
+	p, err := newPoolServer(self, c)
+	if err != nil {
+		return nil, err
+	}
+	directoryOf(p.node, c.name).own.Store(&c)
+	if err := p.begin(self); err != nil {
+		p.stopAll(p.node.Context(context.Background()), self)
+		return nil, err
+	}
 	return p, nil
 }
 
-// begin starts all workers.
+// begin starts all workers, unless the pool is running already.
 func (p *PoolServer) begin(self *banyan.Self) error {
-	for i := range p.slots {
-		if err := p.start(self, i, "the pool started"); err != nil {
-			return err
+	if !p.claim(self) {
+		return nil
+	}
+	if len(p.byPID) == 0 {
+		for i := range p.slots {
+			if err := p.start(self, i, "the pool started"); err != nil {
+				return err
+			}
 		}
 	}
-	return p.cfg.nodes.Watch(self)
+	if p.leads {
+		p.continuePool(self)
+	}
+	return nil
 }
 
 // count is the workers of each node.
@@ -191,17 +208,23 @@ func (e *noStart) Error() string {
 // Unwrap gives ErrNoNode, and what the nodes said.
 func (e *noStart) Unwrap() []error { return append([]error{ErrNoNode}, e.errs...) }
 
+// isVacant reports whether this server must start the worker of a slot. It may have adopted one, or been deposed.
+func (p *PoolServer) isVacant(i int) bool { return p.leads && !p.running(p.slots[i].pid) }
+
 // start starts the worker of a slot on the node with most room that can.
 func (p *PoolServer) start(self *banyan.Self, i int, why string) error {
+	if !p.isVacant(i) {
+		return nil
+	}
 	none := &noStart{pool: p.cfg.name}
-	for _, c := range p.cfg.plan.candidates(p.cfg.nodes.List(), p.count(), p.failures()) {
+	for _, c := range p.cfg.plan.candidates(p.nodes(), p.count(), p.failures()) {
 		if !c.Fit {
 			none.passed = append(none.passed, string(c.Node)+": "+c.Why)
 			continue
 		}
 		began := time.Now()
 		err := p.startAt(self, i, c.Node, why+"; of the nodes, "+c.Why)
-		if err == nil {
+		if !p.isVacant(i) {
 			return nil
 		}
 		if self.Ending() {
@@ -232,22 +255,47 @@ func (p *PoolServer) constructorFailed(self *banyan.Self, node banyan.Atom, err 
 	}
 }
 
+// startAt starts the worker of a slot on a node, and dismisses the one that the slot has.
 func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why string) error {
 	began := time.Now()
-	pid, err := p.cfg.start(&p.cfg, self, node)
+	old := p.slots[i].pid
+	moves := p.running(old)
+	w := workerInfo{Slot: i}
+	err := p.attach(self, node)
+	if err == errDeposed || p.slots[i].pid != old { // the slot has adopted a worker
+		return err
+	}
+	if moves && !p.isHostless(old) && p.members[node].state == attached {
+		w.Predecessor = old
+	}
+	if err == nil {
+		w.PID, err = p.spawn(self, node, w)
+	}
 	if err != nil {
 		p.bad[node] = nodeFailure{"it could not start a worker: " + fmt.Sprint(err), time.Now().Add(max(badFor, tooLong*time.Since(began)))}
 		return err
 	}
 	pausepoint.Here("pool: worker started, not published")
+	w.Started = time.Now().UnixNano()
+	p.place(self, w, why)
+	if moves {
+		p.dismiss(self, dismiss{PID: old, Successor: w.PID, Inherits: !w.Predecessor.IsZero()})
+	}
+	return nil
+}
+
+// place gives a slot to a worker.
+func (p *PoolServer) place(self *banyan.Self, w workerInfo, why string) {
+	i := w.Slot
 	old := p.slots[i].pid
 	p.removeWorker(old)
-	p.slots[i] = slot{pid: pid, why: why}
-	p.delays[i].node, p.delays[i].startedAt = node, time.Now()
-	p.addWorker(pid, i)
-	p.list.set(i, pid)
-	p.tell(self, Moved{p.cfg.name, i, old, pid, why})
-	return nil
+	p.slots[i] = slot{pid: w.PID, why: why, predecessor: w.Predecessor, started: w.Started}
+	p.delays[i].node, p.delays[i].startedAt = w.PID.Node, time.Now()
+	p.addWorker(w.PID, i)
+	p.publish(self, i, w.PID)
+	m := Moved{p.cfg.name, i, old, w.PID, why}
+	p.toldUser(self, m)
+	p.tell(self, m)
 }
 
 // Info hears of ends, and of nodes.
@@ -256,22 +304,37 @@ func (p *PoolServer) Info(self *banyan.Self, m any) error {
 	case banyan.Exit:
 		return p.exited(self, m.From, m.Reason)
 	case banyan.Down:
-		delete(p.followers, m.Monitor)
+		return p.down(self, m)
+	case Moved: // from the coordinator
+		if !p.leads {
+			p.tell(self, m)
+		}
 	case backoffOver:
 		if err := p.start(self, m.slot, "it was restarted after its backoff"); err != nil {
 			return p.failed(self, m.slot, err)
 		}
 	case retry:
-		return p.restart(self, m.slot, "", "its restart is tried again")
-	case NodesChanged, banyan.NodeUp, banyan.NodeDown, banyan.NodeDraining, lookNow:
+		if p.isVacant(m.slot) {
+			return p.restart(self, m.slot, "", "its restart is tried again")
+		}
+	case banyan.NodeDown:
+		if p.members[m.Node].state != attached { // it may return with another release
+			delete(p.members, m.Node)
+		}
+		p.soon(self, 0)
+	case banyan.NodeUp:
+		p.attachAll(self)
+		p.soon(self, 0)
+	case lookNow:
+		p.repeatDismissals(self)
+		p.soon(self, 0)
+	case NodesChanged, banyan.NodeDraining:
 		p.soon(self, 0)
 	case balanceNow:
 		p.moving = false
 		p.balance(self)
 	case remind:
 		p.remind(self)
-	case retiring:
-		p.retire(self, m)
 	}
 	return nil
 }
@@ -285,19 +348,14 @@ func (p *PoolServer) soon(self *banyan.Self, d time.Duration) {
 }
 
 func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) error {
-	if pid == p.parent && !p.parent.IsZero() {
-		if reason == nil {
-			return banyan.ErrNormal
-		}
-		return reason
-	}
+	delete(p.monitors, pid)
 	delete(p.leaving, pid)
 	i, ours := p.byPID[pid]
 	if !ours {
 		return nil
 	}
 	p.removeWorker(pid)
-	p.list.set(i, banyan.PID{})
+	p.publish(self, i, banyan.PID{})
 	if why, lost := p.withItsNode(self, pid.Node, reason); lost { // not its own fault, so not counted
 		p.slots[i] = slot{pid: pid, why: why}
 		p.bad[pid.Node] = nodeFailure{why + " a moment ago", time.Now().Add(badFor)}
@@ -329,6 +387,8 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 // down; this one is passed over for a while then, so that a worker which always ends so is not started without end.
 func (p *PoolServer) withItsNode(self *banyan.Self, node banyan.Atom, reason error) (why string, lost bool) {
 	switch {
+	case !banyan.Abnormal(reason) && (errors.Is(reason, ErrMoved) || errors.Is(reason, ErrRemoved)):
+		return "its node has left the pool", true
 	case node == self.Node().Name():
 		return "", false
 	case reason == banyan.ErrNoConnection: // and no error of its own that only wraps it
@@ -361,7 +421,7 @@ func (p *PoolServer) restart(self *banyan.Self, i int, node banyan.Atom, why str
 
 // replaceable reports whether any other node may have workers.
 func (p *PoolServer) replaceable(node banyan.Atom) bool {
-	nodes := p.cfg.plan.candidates(p.cfg.nodes.List(), p.count(), p.failures())
+	nodes := p.cfg.plan.candidates(p.nodes(), p.count(), p.failures())
 	return slices.ContainsFunc(nodes, func(c Candidate) bool { return c.Fit && c.Node != node })
 }
 

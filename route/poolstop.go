@@ -5,131 +5,200 @@ package route
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/handover"
+	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/supervisor"
 )
 
-// killTimeout is how long to wait for the end of workers that were killed. Their nodes may not answer.
-const killTimeout = 5 * time.Second
+// Terminate leaves the pool to another node if this one is draining or stopping, or if another supervises it too.
+// Otherwise it stops the workers, and waits for them.
+func (p *PoolServer) Terminate(self *banyan.Self, reason error) {
+	ctx := p.node.Context(context.Background())
+	leaving := isLeaving(p.node)
+	heir := p.heir()
+	switch {
+	case !p.leads:
+	case p.wasStopped:
+		p.stopAll(ctx, self)
+	case p.standIn:
+		p.resign(self, resign{Vacant: leaving})
+	case leaving && p.canFailOver():
+		p.resign(self, resign{Vacant: true})
+	case banyan.Abnormal(reason) || errors.Is(reason, supervisor.ErrIntensity):
+		p.stopAll(ctx, self)
+	case !heir.IsZero():
+		p.resign(self, resign{Heir: heir})
+	default:
+		directoryOf(p.node, p.cfg.name).stopped.Store(!leaving)
+		p.stopAll(ctx, self)
+	}
+	if leaving && !p.standIn { // the workers may need the children that the supervisor stops next
+		if moved, _ := awaitMoves(ctx, p.cfg.name); !moved {
+			awaitStop(ctx, p.cfg.name, "", banyan.PID{})
+		}
+	}
+}
 
-// Terminate ends all workers and waits for them: those that take longer than the pool's patience are killed. Should the pool be
-// killed in here, they end all the same: they are linked.
-func (p *PoolServer) Terminate(self *banyan.Self, _ error) {
-	linked := self.Node().Nodes()
-	var pids []banyan.PID
-	add := func(pid banyan.PID) {
-		// The others end with the link, which is lost.
-		if pid.Node == self.Node().Name() || slices.Contains(linked, pid.Node) {
-			pids = append(pids, pid)
+// heir returns the best of the servers that stand by, or zero.
+func (p *PoolServer) heir() (best banyan.PID) {
+	for _, f := range p.followers {
+		if f.standsBy && (best.IsZero() || f.pid.Node < best.Node) {
+			best = f.pid
+		}
+	}
+	return best
+}
+
+func (p *PoolServer) canFailOver() bool {
+	for node, m := range p.members {
+		if node != p.node.Name() && m.declared && !m.stopping && !p.node.Draining(node) {
+			return true
+		}
+	}
+	return false
+}
+
+func (p *PoolServer) stopAll(ctx context.Context, self *banyan.Self) {
+	p.releaseHostless(self)
+	var stops sync.WaitGroup
+	for node, m := range p.members {
+		if m.state != hostless {
+			stops.Go(func() { awaitStop(ctx, p.cfg.name, node, self.PID()) })
+		}
+	}
+	stops.Wait()
+}
+
+// releaseHostless stops the workers on nodes of an earlier release, after their queued messages. They are linked to
+// this coordinator, and no other can adopt them.
+func (p *PoolServer) releaseHostless(self *banyan.Self) {
+	release := func(pid banyan.PID) {
+		if p.isHostless(pid) && p.cfg.retire(self, pid) == nil {
+			self.Unlink(pid)
 		}
 	}
 	for pid := range p.byPID {
-		add(pid)
+		release(pid)
 	}
 	for pid := range p.leaving {
-		add(pid)
+		release(pid)
 	}
-	if len(pids) == 0 {
-		return
+}
+
+func (p *PoolServer) isHostless(worker banyan.PID) bool {
+	_, monitored := p.monitors[worker]
+	return !monitored
+}
+
+// awaitStop stops the host on a node, and returns when it has exited or is lost.
+func awaitStop(ctx context.Context, pool string, node banyan.Atom, by banyan.PID) {
+	ctx, stop := whileItAnswers(ctx, node, maxSilence)
+	defer stop()
+	_, _ = banyan.Call(ctx, hostAt(pool, node), stopHost{by}, banyan.Timeout(forever)) // its exit fails the call
+}
+
+// stopHost tells a host to stop its workers, and exit.
+type stopHost struct{ By banyan.PID } // zero if it is from the host's own node
+
+// Call replies only if the host continues under another coordinator.
+func (m stopHost) Call(h *host, self *banyan.Self) (bool, error) {
+	if !m.By.IsZero() && m.By != h.coordinator.PID {
+		return false, nil
 	}
-	// The last one first, as in a supervisor.
-	coldsort.Sort(pids, func(a, b banyan.PID) int { return p.byPID[b] - p.byPID[a] })
-	watch, err := banyan.Spawn(self, func(_ context.Context, me *banyan.Self) (*farewell, error) {
-		f := &farewell{left: map[banyan.PID]bool{}}
-		for _, pid := range pids {
-			f.left[pid] = true
-			me.Monitor(pid)
+	h.stops = append(h.stops, banyan.Defer[bool](self))
+	h.stop()
+	return false, nil
+}
+
+func (h *host) stop() {
+	h.stopping = true
+	if list := h.staying(); len(list) > 0 {
+		h.depart(list, banyan.PID{})
+	}
+	h.exitIfDone()
+}
+
+// resume cancels a stop, because the pool has been started again. The workers that are leaving still do.
+func (h *host) resume() {
+	h.stopping = false
+	for _, reply := range h.stops {
+		_ = reply.Reply(false) // the caller may have exited
+	}
+	h.stops = nil
+}
+
+func (h *host) exitIfDone() {
+	if h.stopping && len(h.workers) == 0 {
+		h.dir.close(h.self.PID())
+		h.self.Stop(banyan.ErrShutdown)
+	}
+}
+
+// vacate asks the coordinator to move the workers off a node.
+type vacate struct {
+	Node     banyan.Atom
+	Stopping bool // otherwise it is draining, which it may take back
+}
+
+// Call reports whether another node can have them.
+func (m vacate) Call(p *PoolServer, self *banyan.Self) (bool, error) {
+	if !p.leads {
+		return false, errDeposed
+	}
+	if member := p.members[m.Node]; member.state == attached && m.Stopping {
+		member.stopping = true
+		p.members[m.Node] = member
+	}
+	p.soon(self, 0)
+	return p.replaceable(m.Node), nil
+}
+
+// awaitMoves waits until the workers of the node of ctx have moved, and reports false if they have nowhere to go.
+func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
+	node := banyan.NodeOf(ctx)
+	answeredAt := time.Now()
+	for {
+		status, err := banyan.Call(ctx, hostAt(pool, ""), hostStatus{})
+		if gone(err) || err == nil && status.Staying+status.Leaving == 0 {
+			return true, nil
 		}
-		return f, nil
-	}, banyan.Linked(), banyan.TrapExits()) // so that it ends with a pool that ends normally, too
-	if err != nil { // the node itself ends: it sees them off
-		tellEnd(self, pids, banyan.ErrShutdown)
-		return
-	}
-	if awaitEnds(self, watch, pids, banyan.ErrShutdown, p.cfg.patience) {
-		return
-	}
-	late, err := banyan.Call(self, watch, whoIsLeft{})
-	if err != nil {
-		return
-	}
-	for _, pid := range late {
-		logqueue.Of(self.Node()).Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", pid.String(), "patience", p.cfg.patience)
-	}
-	awaitEnds(self, watch, late, banyan.ErrKill, killTimeout) // one on a node that does not answer ends with the link
-}
-
-// tellAgain is when workers are told again to end, to whom the link was full.
-const tellAgain = 100 * time.Millisecond
-
-// awaitEnds tells workers to end and waits for that. A link that is full does not hold up the others: it is tried
-// again.
-func awaitEnds(self *banyan.Self, watch banyan.Ref[*farewell], pids []banyan.PID, reason error, patience time.Duration) (all bool) {
-	for until := time.Now().Add(patience); ; {
-		pids = tellEnd(self, pids, reason)
-		wait := time.Until(until)
-		last := len(pids) == 0 || wait <= tellAgain
-		if !last {
-			wait = tellAgain
+		if err != nil {
+			return false, fmt.Errorf("pool %s: move the workers: %w", pool, err)
 		}
-		_, err := banyan.Call(self, watch, allGone{}, banyan.Timeout(wait))
-		if err == nil || last || !errors.Is(err, banyan.ErrTimeout) {
-			return err == nil
+		if status.Leaving > 0 {
+			answeredAt = time.Now()
+		}
+		if !status.Coordinator.IsZero() && status.Staying > 0 {
+			m := vacate{node.Name(), hooks.Stopping(node)}
+			possible, err := callPool[bool](ctx, status.Coordinator, m, banyan.Timeout(forever))
+			if err == nil && !possible && status.Leaving == 0 {
+				return false, nil
+			}
+			if err == nil {
+				answeredAt = time.Now()
+			}
+		}
+		if !isLeaving(node) || time.Since(answeredAt) > maxSilence { // no node has taken over as the coordinator
+			return false, nil
+		}
+		if !pace.Sleep(ctx, handover.ReplyPoll) {
+			return false, fmt.Errorf("pool %s: move the workers: %w", pool, context.Cause(ctx))
 		}
 	}
 }
 
-// tellEnd sends exit signals; it returns those for whom there was no room.
-func tellEnd(self *banyan.Self, pids []banyan.PID, reason error) (untold []banyan.PID) {
-	for _, pid := range pids {
-		if err := banyan.SendExit(banyan.NoWait(self), pid, reason); err != nil && full(err) {
-			untold = append(untold, pid)
-		}
+// beforeNodeStops moves the workers of a node that has not drained. It leaves half of the time to others.
+func beforeNodeStops(ctx context.Context, pool string) {
+	deadline, _ := ctx.Deadline()
+	half, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	defer cancel()
+	moved, _ := awaitMoves(half, pool)
+	if supervised := directoryOf(banyan.NodeOf(ctx), pool).own.Load() != nil; !moved && !supervised {
+		awaitStop(ctx, pool, "", banyan.PID{})
 	}
-	return untold
-}
-
-// farewell is a helper of a pool that ends: it waits for the workers' ends, which the pool cannot pick out of its own mailbox.
-type farewell struct {
-	left    map[banyan.PID]bool
-	done    banyan.Later[bool]
-	waiting bool // done is to be answered
-}
-
-// Info hears of ends.
-func (f *farewell) Info(_ *banyan.Self, m any) error {
-	d, ok := m.(banyan.Down)
-	if !ok {
-		return nil
-	}
-	delete(f.left, d.PID)
-	if len(f.left) == 0 && f.waiting {
-		f.waiting = false
-		_ = f.done.Reply(true)
-	}
-	return nil
-}
-
-// allGone is answered when all are.
-type allGone struct{}
-
-func (allGone) Call(f *farewell, self *banyan.Self) (bool, error) {
-	if len(f.left) > 0 {
-		f.done, f.waiting = banyan.Defer[bool](self), true
-	}
-	return true, nil
-}
-
-// whoIsLeft asks for those that have not ended.
-type whoIsLeft struct{}
-
-func (whoIsLeft) Call(f *farewell, _ *banyan.Self) (pids []banyan.PID, err error) {
-	for pid := range f.left {
-		pids = append(pids, pid)
-	}
-	return pids, nil
 }

@@ -5,42 +5,75 @@ package route
 import (
 	"context"
 	"slices"
-	"sync"
-	"sync/atomic"
+	"strconv"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
 // Workers returns the running workers of the named pool as a [banyan.Many], for use with [New], [banyan.CallAll]
-// and [Broadcast]. node is the node that runs the pool, or "" for the caller's own.
+// and [Broadcast]. node is a node that supervises the pool, or "" for the caller's own. If that node is gone, or does
+// not supervise the pool, the connected nodes are asked.
 //
-// The workers are looked up on each use. On the pool's own node that needs no call to a pool that has started, so
-// it works even while the pool waits for an unresponsive node.
+// The pool keeps each node informed, so only a node that has just connected has to ask.
 func Workers[S any](pool string, node banyan.Atom) banyan.Many[S] {
-	return workers[S]{banyan.Atom(pool), node}
+	return workers[S]{pool, node}
 }
 
-type workers[S any] struct{ pool, node banyan.Atom }
+type workers[S any] struct {
+	pool string
+	node banyan.Atom
+}
 
 // String names them.
-func (w workers[S]) String() string { return "workers of " + string(w.pool) }
+func (w workers[S]) String() string { return "workers of " + w.pool }
 
 func (w workers[S]) ResolveAll(ctx context.Context) ([]banyan.Ref[S], error) {
 	n := banyan.NodeOf(ctx)
-	var pids []banyan.PID
-	known := false
-	if n != nil && (w.node == "" || w.node == n.Name()) {
-		pids, known = published(n, w.pool)
+	if n == nil {
+		return nil, banyan.ErrNoNode
 	}
-	if !known {
-		var err error
-		pids, err = banyan.Call(ctx, banyan.At[*PoolServer](w.pool, w.node), members{})
-		if err != nil {
-			return nil, err
+	dir := directoryOf(n, w.pool)
+	if v := dir.current(); v != nil {
+		return refsOf[S](n, v.bySlot)
+	}
+	pids, err := askForWorkers(ctx, w.pool, w.node)
+	if err != nil {
+		return nil, err
+	}
+	// The coordinator has also sent the slots to this node's host, unless it is of an earlier release.
+	_, _ = banyan.Call(ctx, hostAt(w.pool, ""), hostStatus{})
+	if v := dir.current(); v != nil {
+		pids = v.bySlot
+	}
+	return refsOf[S](n, pids)
+}
+
+// askForWorkers asks the pool on a node, or else the coordinator that any connected node knows.
+func askForWorkers(ctx context.Context, pool string, node banyan.Atom) ([]banyan.PID, error) {
+	pids, failure := banyan.Call(ctx, banyan.At[*PoolServer](banyan.Atom(pool), node), members{})
+	if failure == nil {
+		return pids, nil
+	}
+	for _, peer := range banyan.NodeOf(ctx).BanyanNodes() {
+		status, err := banyan.Call(ctx, hostAt(pool, peer), hostStatus{})
+		if err != nil || status.Coordinator.IsZero() {
+			continue
+		}
+		if pids, err := callPool[[]banyan.PID](ctx, status.Coordinator, members{}); err == nil {
+			return pids, nil
 		}
 	}
+	return nil, failure
+}
+
+// refsOf omits the empty slots.
+func refsOf[S any](n *banyan.Node, pids []banyan.PID) ([]banyan.Ref[S], error) {
 	refs := make([]banyan.Ref[S], 0, len(pids))
 	for _, pid := range pids {
+		if pid.IsZero() {
+			continue
+		}
 		ref, err := banyan.RefOf[S](n, pid)
 		if err != nil {
 			return nil, err
@@ -50,64 +83,86 @@ func (w workers[S]) ResolveAll(ctx context.Context) ([]banyan.Ref[S], error) {
 	return refs, nil
 }
 
-// pools has the workers of each pool of this program, by the pool's process.
-var pools sync.Map // banyan.PID to *workerList
-
-// workerList has the workers of a pool for the routers of its node. A change copies nothing, so that restarting all
-// workers takes linear time.
-type workerList struct {
-	mu     sync.Mutex
-	bySlot []banyan.PID                 // zero where none runs
-	cached atomic.Pointer[[]banyan.PID] // nil after a change; the slice is not modified
-}
-
-func (w *workerList) set(slot int, pid banyan.PID) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.bySlot[slot] = pid
-	w.cached.Store(nil)
-}
-
-func (w *workerList) running() []banyan.PID {
-	if list := w.cached.Load(); list != nil {
-		return *list
+// directoryBehind returns the directory of the pool whose workers many is, or nil.
+func directoryBehind[S any](n *banyan.Node, many banyan.Many[S]) *directory {
+	switch m := many.(type) {
+	case *Router[S]:
+		return m.pool
+	case workers[S]:
+		if n != nil {
+			return directoryOf(n, m.pool)
+		}
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.cached.Load() == nil {
-		w.cached.Store(new(slices.DeleteFunc(slices.Clone(w.bySlot), banyan.PID.IsZero)))
-	}
-	return *w.cached.Load()
+	return nil
 }
 
-// published is the workers of a pool of this node; false: there is none, or it is only starting.
-func published(n *banyan.Node, pool banyan.Atom) ([]banyan.PID, bool) {
-	pid, ok := n.Whereis(pool)
-	if !ok {
-		return nil, false
+// followPool takes the targets from the pool's directory, and reports whether that has them. v is the version of the
+// nodes. It is called with mu held, which it releases meanwhile.
+func (r *Router[S]) followPool(v uint64) (bool, error) {
+	if r.pool == nil {
+		return false, nil
 	}
-	v, ok := pools.Load(pid)
-	if !ok {
-		return nil, false
+	view := r.pool.current()
+	if view == r.view && (view == nil || v == r.seen && r.now() < r.until) {
+		return view != nil, nil
 	}
-	return v.(*workerList).running(), true
+	nodes := r.nodes()
+	view = r.pool.current()
+	var list []banyan.Ref[S]
+	r.slotHashes = map[banyan.PID]uint64{}
+	if view != nil {
+		var err error
+		list, err = refsOf[S](r.node, view.bySlot)
+		if err != nil {
+			return false, err
+		}
+		for slot, pid := range view.bySlot {
+			r.slotHashes[pid] = balance.Hash(strconv.Itoa(slot))
+		}
+	}
+	r.view, r.list = view, list
+	r.known, r.seen = true, v
+	r.set(nodes)
+	r.relink(nodes)
+	r.until = r.now() + r.cfg.refresh
+	return view != nil, nil
 }
 
-// begun is when all workers have been started once. What is published goes with the process.
-func (p *PoolServer) begun(self *banyan.Self) {
-	pid := self.PID()
-	pools.Store(pid, p.list)
-	self.Go(func(ctx context.Context) error {
-		<-ctx.Done()
-		pools.Delete(pid)
-		return nil
-	})
+// pickCounted is pick. For a cast to a pool, it also returns the view on which that has been counted.
+func (r *Router[S]) pickCounted(
+	ctx context.Context, v uint64, req balance.Request[banyan.PID],
+) (*balance.Target[banyan.PID], *view, error) {
+	for {
+		t, err := r.pick(ctx, v, req)
+		if err != nil || !req.Cast || r.view == nil {
+			return t, nil, err
+		}
+		if r.view.beginCast() {
+			return t, r.view, nil
+		}
+	}
 }
 
-// workers are those that run.
-func (p *PoolServer) workers() []banyan.PID { return slices.Clone(p.list.running()) }
+// avoidSuccessor keeps a worker that is leaving from calling its successor, which waits for it.
+func (v *view) avoidSuccessor(ctx context.Context, req balance.Request[banyan.PID]) balance.Request[banyan.PID] {
+	self, ok := ctx.(*banyan.Self)
+	if !ok || req.Cast || len(v.withdrawn) == 0 {
+		return req
+	}
+	if w, ok := v.withdrawn[self.PID()]; ok {
+		skip := req.Skip
+		req.Skip = func(pid banyan.PID) bool { return pid == w.successor || skip != nil && skip(pid) }
+	}
+	return req
+}
 
 // members asks for the workers that run.
 type members struct{}
 
-func (members) Call(p *PoolServer, _ *banyan.Self) ([]banyan.PID, error) { return p.workers(), nil }
+func (m members) Call(p *PoolServer, self *banyan.Self) ([]banyan.PID, error) {
+	p.attachAll(self) // the caller's node may be new
+	if !p.leads {
+		return callPool[[]banyan.PID](self, p.leader, m)
+	}
+	return slices.DeleteFunc(p.bySlot(), banyan.PID.IsZero), nil
+}

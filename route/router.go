@@ -28,7 +28,8 @@ type Router[S any] struct {
 	cfg   config
 	begin time.Time
 
-	relinks bool // its nodes are those with a link, so nobody else makes a lost one again
+	relinks bool       // its nodes are those with a link, so nobody else makes a lost one again
+	pool    *directory // nil unless its targets are the Workers of a pool
 
 	mu    sync.Mutex
 	group *balance.Group[banyan.PID]
@@ -43,6 +44,9 @@ type Router[S any] struct {
 	hedge hedging
 	stats Stats
 	news  changes
+
+	view       *view                 // that list is made of; nil unless the pool has sent this node its workers
+	slotHashes map[banyan.PID]uint64 // of view
 
 	nextDial map[banyan.Atom]time.Duration // when relink may try a node again
 }
@@ -66,7 +70,7 @@ func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 		c.balance.Zone = info.Zone
 	}
 	r := &Router[S]{
-		node: n, of: of, cfg: c, begin: time.Now(), relinks: relinks,
+		node: n, of: of, cfg: c, begin: time.Now(), relinks: relinks, pool: directoryBehind(n, of),
 		group: balance.New[banyan.PID](c.balance, rand.New(rand.NewPCG(c.seed, 0))),
 		refs:  map[banyan.PID]banyan.Ref[S]{},
 	}
@@ -140,7 +144,8 @@ func (r *Router[S]) try(ctx context.Context, a banyan.Attempt, req balance.Reque
 	if a.Hedge && !r.hedge.spend() {
 		return nil, errNoBudget
 	}
-	t, err := r.pick(ctx, v, req)
+	req.Cast = a.Cast
+	t, view, err := r.pickCounted(ctx, v, req)
 	if err != nil {
 		if a.Hedge {
 			r.hedge.refund()
@@ -157,7 +162,7 @@ func (r *Router[S]) try(ctx context.Context, a banyan.Attempt, req balance.Reque
 	}
 	r.stats.Sent++
 	k := r.trial()
-	k.ref, k.cast = r.refs[t.ID], a.Cast
+	k.ref, k.cast, k.view = r.refs[t.ID], a.Cast, view
 	k.ticket.Keyed, k.ticket.Key = req.Keyed, req.Key
 	r.group.Begin(r.now(), t, &k.ticket)
 	return k, nil
@@ -169,6 +174,12 @@ var errNoBudget = errors.New("the budget for hedged calls is used up")
 func (r *Router[S]) pick(ctx context.Context, v uint64, req balance.Request[banyan.PID]) (*balance.Target[banyan.PID], error) {
 	if err := r.refresh(ctx, v); err != nil {
 		return nil, err
+	}
+	if r.view != nil {
+		req = r.view.avoidSuccessor(ctx, req)
+		if t := r.group.Home(r.now(), req); t != nil {
+			return t, nil
+		}
 	}
 	if t, ok := r.group.Pick(r.now(), req); ok {
 		return t, nil
@@ -196,6 +207,9 @@ const (
 // refresh looks up who the targets are, if that was long ago. One caller does; the others go on with what is known. With
 // mu held, which it gives away meanwhile.
 func (r *Router[S]) refresh(ctx context.Context, v uint64) error {
+	if known, err := r.followPool(v); known || err != nil {
+		return err
+	}
 	if v != r.seen { // a node that drains gets nothing from now on
 		nodes := r.nodes()
 		r.seen = v
@@ -213,6 +227,9 @@ func (r *Router[S]) refresh(ctx context.Context, v uint64) error {
 		return nil
 	}
 	refs, v, nodes, err := r.look(ctx, have)
+	if known, err := r.followPool(v); known || err != nil { // the lookup has made the pool send its workers
+		return err
+	}
 	now := r.now()
 	if err != nil && have && ctx.Err() == nil && r.slow {
 		r.lookAside()
@@ -250,7 +267,7 @@ func (r *Router[S]) lookAside() {
 			defer r.mu.Unlock()
 			now := r.now()
 			r.busy, r.slow, r.until = false, now-began >= lookWithin, now+max(r.cfg.refresh, now-began)
-			if err == nil {
+			if err == nil && r.view == nil {
 				r.list, r.known, r.seen = refs, true, v
 				r.set(nodes)
 				r.relink(nodes)
@@ -297,7 +314,8 @@ func (r *Router[S]) ask(ctx context.Context) (refs []banyan.Ref[S], v uint64, no
 	return refs, v, nodes, err
 }
 
-// set gives the group its members. A node that is not listed is lost; of suspects only, the suspects.
+// set gives the group its members. A node that is not listed is lost; of suspects only, the suspects. The
+// same holds for the workers of a pool on nodes that drain, which serve until they have successors.
 func (r *Router[S]) set(nodes []NodeInfo) {
 	members := make([]balance.Member[banyan.PID], 0, len(r.list))
 	clear(r.refs)
@@ -311,6 +329,9 @@ func (r *Router[S]) set(nodes []NodeInfo) {
 			ID: pid, Hash: balance.Hash(pid.String()), Node: string(pid.Node), Zone: info.Zone, Weight: info.Weight,
 			Closed: !known || info.State != Up,
 		}
+		if r.view != nil {
+			m.Hash, m.Slot, m.Reachable = r.slotHashes[pid], true, known && info.State != Suspect
+		}
 		open = open || !m.Closed
 		members = append(members, m)
 	}
@@ -318,7 +339,7 @@ func (r *Router[S]) set(nodes []NodeInfo) {
 		if open {
 			break
 		}
-		if info, known := stateOf(nodes, banyan.Atom(members[i].Node)); known && info.State == Suspect {
+		if info, known := stateOf(nodes, banyan.Atom(members[i].Node)); known && (info.State == Suspect || r.view != nil) {
 			members[i].Closed = false
 		}
 	}

@@ -19,6 +19,7 @@ type trial[S any] struct {
 	r      *Router[S]
 	ref    banyan.Ref[S]
 	cast   bool
+	view   *view // of a pool, if it counts this cast
 	ticket balance.Ticket[banyan.PID]
 }
 
@@ -49,6 +50,10 @@ func (k *trial[S]) Hedge() time.Duration {
 // End learns from what became of it.
 func (k *trial[S]) End(err error, load banyan.Load) {
 	r := k.r
+	if k.view != nil {
+		k.view.endCast()
+		k.view = nil
+	}
 	if !load.Known { // a cast, or a call that was given up: of servers on this node it is known all the same
 		load.Backlog, load.Known = k.ref.Backlog() // before the lock of the router
 	}

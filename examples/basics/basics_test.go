@@ -122,7 +122,10 @@ func TestPoolOnNodeThatStartsLast(t *testing.T) {
 	b := ts.start("b")
 	a := ts.start("a")
 	ts.expect(a, `(?m)^(.*<b@){3}`)
-	ts.stop(b, a)
+	ts.expect(b, `(?m)^(.*<a@){3}`)
+	a.Kill()
+	ts.expect(b, `(?s)<a@.*(<b@[^>]*>[^<\n]*){6}`)
+	ts.stop(b)
 }
 
 func TestRestartOnAnotherNode(t *testing.T) {

@@ -150,6 +150,7 @@ var reserved = []string{
 	"the node of the receiver may not understand a handoff",
 	"the outcome of the transaction is unknown",
 	"the place is lost",
+	"the pool has another coordinator",
 	"the process has refused the message",
 	"the process is stopping",
 	"the process was stopping",

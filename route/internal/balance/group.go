@@ -122,6 +122,7 @@ func (g *Group[K]) Targets() []*Target[K] { return g.all }
 type Request[K comparable] struct {
 	Key   uint64 // of hashing: see Hash
 	Keyed bool   // Key is meant
+	Cast  bool   // it gets no reply
 	// Skip, if not nil, tells who cannot be chosen: those that were tried.
 	Skip func(K) bool
 }

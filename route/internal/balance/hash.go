@@ -34,8 +34,38 @@ func rendezvous[K comparable](g *Group[K], now time.Duration, in []*Target[K], k
 	return best // cannot be: the bound is above the mean
 }
 
+// connectTime is how long a new slot keeps its keys although this node has no connection to it yet.
+const connectTime = 5 * time.Second
+
+// Home returns the slot of a request's key, where Pick would break the order of that key: a cast ignores the load, and
+// a slot that is leaving keeps its keys for its successor. It returns nil if Pick should choose.
+func (g *Group[K]) Home(now time.Duration, r Request[K]) *Target[K] {
+	if !r.Keyed || g.opts.Near != Anywhere {
+		return nil
+	}
+	var home *Target[K]
+	var most float64
+	for _, t := range g.all {
+		if s := g.score(now, t, r.Key); home == nil || s > most {
+			home, most = t, s
+		}
+	}
+	switch {
+	case home == nil, r.Skip != nil && r.Skip(home.ID):
+		return nil
+	case !home.Reachable && now-home.joined >= connectTime:
+		return nil
+	case r.Cast || home.Closed:
+		return home
+	}
+	return nil
+}
+
 // score is a target's for a key, as the policy sees it now.
 func (g *Group[K]) score(now time.Duration, t *Target[K], key uint64) float64 {
+	if t.Slot {
+		return hashing.Score(key, t.Hash, 1)
+	}
 	w := t.weight()
 	if g.opts.SlowFor > 0 {
 		w *= g.grown(now, t)

@@ -12,6 +12,9 @@ type Member[K comparable] struct {
 	Zone   string  // where that is
 	Weight float64 // its share relative to others; 0 counts as 1
 	Closed bool    // it is leaving, or cannot be reached: nothing new for it
+
+	Slot      bool // Hash is that of a slot, whose keys it has taken over: neither weight nor age changes them
+	Reachable bool // valid for a Slot: it can still serve, even if it is Closed
 }
 
 // Target is a member with what this group has learned of it.

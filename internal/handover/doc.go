@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package handover decides how the process of a key stops. It reads no clock and sends nothing.
+// Package handover decides how the process of a roster's key, or a worker of a pool, stops. It reads no clock and sends
+// nothing.
 //
 // A process whose successor can inherit its casts stays in service for as long as possible:
 //
