@@ -15,7 +15,7 @@ import (
 
 var hooks = friend.Of[banyan.Node]()
 
-// Cast is an encoded banyan.Leftover, without its due time. Rosters send it as it is, so fields may only be added.
+// Cast is an encoded banyan.Leftover, without its due time. It is sent as it is, so fields may only be added.
 type Cast struct {
 	Name        string // see banyan.Leftover.Name
 	Fields      int
