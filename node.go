@@ -70,12 +70,13 @@ type Node struct {
 	traces    traceTable
 	local
 
-	goroutines group
-	atStop     []stopHook // guarded by procs.mu
-	hooksTaken bool       // Stop has begun to call atStop; guarded by procs.mu
-	stopBegun  atomic.Bool
-	stopped    chan struct{}
-	stopErr    error // written before stopped closes
+	goroutines   group
+	atStop       []stopHook // guarded by procs.mu
+	hooksTaken   bool       // Stop has begun to call atStop; guarded by procs.mu
+	stopBegun    atomic.Bool
+	stopDeadline atomic.Pointer[time.Time] // nil until the stop has begun
+	stopped      chan struct{}
+	stopErr      error // written before stopped closes
 }
 
 // config is what the options set.

@@ -88,6 +88,7 @@ func (n *Node) stop(ctx context.Context) error {
 	if !ok {
 		deadline = time.Now().Add(n.cfg.grace)
 	}
+	n.stopDeadline.Store(&deadline)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	n.procs.mu.Lock()

@@ -2,7 +2,11 @@
 
 package banyan
 
-import "github.com/banyan-go/banyan/internal/turn"
+import (
+	"time"
+
+	"github.com/banyan-go/banyan/internal/turn"
+)
 
 // RequestStops makes a server get a turn.StopRequest in place of the exit signal of its parent or of Node.Stop. Call it
 // in the constructor.
@@ -14,8 +18,13 @@ func (internals) RequestStops(p *Self) {
 	}
 }
 
-// Stopping reports whether Node.Stop has been called.
-func (internals) Stopping(n *Node) bool { return n.stopBegun.Load() }
+// StopDeadline returns when Node.Stop kills the processes, and whether that has been called.
+func (internals) StopDeadline(n *Node) (deadline time.Time, stopping bool) {
+	if at := n.stopDeadline.Load(); at != nil {
+		return *at, true
+	}
+	return time.Time{}, false
+}
 
 // requestStop queues a request in place of an exit signal, if the server wants that. It is called with mu held, and
 // releases it if it returns true.

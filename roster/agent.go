@@ -175,6 +175,9 @@ func (a *agent) Info(_ *banyan.Self, m any) error {
 	case turn.StopRequest:
 		a.shutdown.exits = true
 		a.beginShutdown()
+		if deadline, stopping := hooks.StopDeadline(a.node); stopping { // package app stops its trees first
+			a.hurry(hurryTime(deadline))
+		}
 	case banyan.Exit:
 		a.exited(m.From, cmp.Or(m.Reason, banyan.ErrNormal))
 	}
@@ -218,6 +221,9 @@ func (a *agent) markAllDirty() {
 
 func (a *agent) keyChanged(key string) {
 	a.version++
+	if c := a.children[key]; c != nil && c.attempt != nil && !c.attempt.incarnation.is(a.keys.Dots(key)) {
+		c.superseded = true // the next flush may find equal arguments again
+	}
 	a.markDirty(key)
 }
 

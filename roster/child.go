@@ -252,6 +252,9 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 
 func (a *agent) claim(c *child, s survey, now time.Time) {
 	c.claimedIn, c.granted = a.round, false
+	if !s.running.IsZero() { // it may be in use there
+		c.usedAt = now
+	}
 	a.announce = true
 	a.unconfirmed = append(a.unconfirmed, claim{c.key, a.round})
 	a.enter(c, claimed, now)

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/roster"
+	"github.com/banyan-go/banyan/supervisor"
 )
 
 // onDemand starts nodes with a roster that takes the place of l.accounts.
@@ -94,7 +96,11 @@ func (m await) Call(_ *room, self *banyan.Self) (bool, error) {
 	return false, nil
 }
 
-func init() { banyan.RegisterCall[await]("%await") }
+func init() {
+	banyan.RegisterCall[await]("%await")
+	banyan.RegisterCall[unanswered]("%unanswered")
+	banyan.RegisterCast[tick]("%tick")
+}
 
 func TestKeyIsIdleOnlyAfterItsLastUse(t *testing.T) {
 	const idle = 10 * time.Second
@@ -185,4 +191,93 @@ func TestSingleton(t *testing.T) {
 			t.Errorf("got %d starts after a kill, want 1 with a new state", got)
 		}
 	})
+}
+
+// The owner gets the removal and the next addition together.
+func TestRemovalStartsABusyKeyAnew(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		rooms := roster.OnDemand("rooms", newRoom, time.Hour)
+		w.run("a@sim", rooms.Spec())
+		w.run("b@sim", rooms.Spec())
+		ref, err := rooms.Of("k").Resolve(w.on("a@sim"))
+		w.check(err)
+		owner, other := "a@sim", "b@sim"
+		if ref.PID().Node != "a@sim" {
+			owner, other = other, owner
+		}
+		before := ask(w, other, rooms.Of("k"), look{})
+		agent, _ := w.nodes[owner].node.Whereis("banyan_roster_rooms")
+		w.check(banyan.Suspend(w.on(owner), agent))
+		var both sync.WaitGroup
+		both.Go(func() { w.check(rooms.Remove(w.on(other), "k")) })
+		pass(100 * time.Millisecond)
+		both.Go(func() { w.check(banyan.Cast(w.on(other), rooms.Of("k"), tick{})) })
+		pass(100 * time.Millisecond)
+		w.check(banyan.Resume(w.on(owner), agent))
+		both.Wait()
+		if ask(w, other, rooms.Of("k"), look{}).Secret == before.Secret {
+			t.Error("the removed key has kept its state")
+		}
+	})
+}
+
+func TestOneFailedStartKeepsTheStateOfAKeyInUse(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		var failuresOnB atomic.Int32
+		rooms := roster.OnDemand("rooms", func(ctx context.Context, self *banyan.Self, key string) (*room, error) {
+			if self.Node().Name() == "b@sim" && failuresOnB.Add(-1) >= 0 {
+				return nil, errors.New("connection refused")
+			}
+			return newRoom(ctx, self, key)
+		}, time.Minute)
+		w.run("a@sim", rooms.Spec())
+		w.run("b@sim", rooms.Spec())
+		key := ""
+		for i := 0; key == ""; i++ { // one that belongs to b, and has fled from it
+			failuresOnB.Store(3)
+			ask(w, "a@sim", rooms.Of(fmt.Sprint(i)), look{})
+			if failuresOnB.Load() <= 0 {
+				key = fmt.Sprint(i)
+			}
+		}
+		for range 4 {
+			w.check(banyan.Cast(w.on("a@sim"), rooms.Of(key), move{}))
+			pass(30 * time.Second)
+		}
+		failuresOnB.Store(1)
+		w.check(w.leave("a@sim"))
+		if got := ask(w, "b@sim", rooms.Of(key), look{}).Moves; got != 4 {
+			t.Errorf("got %d moves, want 4", got)
+		}
+	})
+}
+
+func TestNodeStopUnderAppMovesAKeyWithALongPoll(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		rooms := roster.OnDemand("rooms", newRoom, time.Hour)
+		first := w.joinWithoutRoster("a@sim")
+		_, err := app.Start(first.ctx, first.node, supervisor.New("top", supervisor.OneForOne, rooms.Spec()))
+		w.check(err)
+		w.run("b@sim", rooms.Spec())
+		var polls sync.WaitGroup
+		for _, key := range []string{"k", "l", "m", "n", "o", "p"} {
+			w.check(banyan.Cast(first.ctx, rooms.Of(key), move{}))
+			polls.Go(func() { _, _ = banyan.Call(w.on("b@sim"), rooms.Of(key), unanswered{}, banyan.Timeout(time.Minute)) })
+		}
+		pass(time.Second)
+		w.check(first.node.Stop(context.Background()))
+		polls.Wait()
+		for _, key := range []string{"k", "l", "m", "n", "o", "p"} {
+			if got := ask(w, "b@sim", rooms.Of(key), look{}).Moves; got == 0 {
+				t.Errorf("%s has lost its state", key)
+			}
+		}
+	})
+}
+
+type unanswered struct{}
+
+func (unanswered) Call(_ *room, self *banyan.Self) (bool, error) {
+	banyan.Defer[bool](self)
+	return false, nil
 }

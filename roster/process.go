@@ -27,10 +27,10 @@ const (
 
 // attempt is one start of a child, and the process that results.
 type attempt struct {
-	agent *agent // other goroutines may use only its self and log
-	key   string
-	args  []byte
-	began time.Time
+	agent       *agent // other goroutines may use only its self and log
+	key         string
+	incarnation incarnation
+	began       time.Time
 
 	// Its process and its goroutines use these.
 	self       atomic.Pointer[banyan.Self] // set before the constructor runs
@@ -111,7 +111,7 @@ func (t *attempt) end() {
 
 // start fetches the parcels of a key and runs the constructor, without waiting for either.
 func (a *agent) start(c *child) {
-	t := &attempt{agent: a, key: c.key, args: c.args, began: time.Now(), inherited: a.takeParcel(c)}
+	t := &attempt{agent: a, key: c.key, incarnation: a.keys.Dots(c.key), began: time.Now(), inherited: a.takeParcel(c)}
 	c.attempt = t
 	c.interrupted = false
 	c.killAt = time.Time{}

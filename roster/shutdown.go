@@ -60,25 +60,31 @@ type handOver struct{ HurryAt time.Time }
 // Call begins the shutdown, and defers the reply.
 func (m handOver) Call(a *agent, self *banyan.Self) (bool, error) {
 	a.beginShutdown()
-	a.shutdown.hurryAt = m.HurryAt
+	a.hurry(m.HurryAt)
 	a.shutdown.waiting = append(a.shutdown.waiting, banyan.Defer[bool](self))
-	self.SendAfter(time.Until(m.HurryAt), flushNow{})
 	return false, nil
+}
+
+// hurryTime returns shutdown.hurryAt for a node that must have stopped by a deadline.
+func hurryTime(deadline time.Time) time.Time { return time.Now().Add(time.Until(deadline) / 4) }
+
+func (a *agent) hurry(at time.Time) {
+	if s := &a.shutdown; s.hurryAt.IsZero() || at.Before(s.hurryAt) {
+		s.hurryAt = at
+		a.self.SendAfter(time.Until(at), flushNow{})
+	}
 }
 
 // handOverAtStop makes Node.Stop move the keys before it signals all processes. That gets half of the time that is
 // left, so that every process of the node still has time for its Terminate.
 func handOverAtStop(node *banyan.Node, agentName banyan.Atom) {
 	node.AtStop(func(ctx context.Context) {
-		if !hooks.Stopping(node) { // package boot runs hooks early, and then stops the supervisors in order
-			return
-		}
-		deadline, _ := ctx.Deadline()
-		if ctx.Err() != nil {
+		deadline, stopping := hooks.StopDeadline(node)
+		if !stopping || ctx.Err() != nil { // package boot runs hooks early, and then stops the supervisors in order
 			return
 		}
 		left := time.Until(deadline)
-		request := handOver{HurryAt: time.Now().Add(left / 4)}
+		request := handOver{HurryAt: hurryTime(deadline)}
 		// After an error the agent has exited, or continues while the node stops.
 		_, _ = banyan.Call(node.Context(ctx), banyan.At[*agent](agentName, ""), request, banyan.Timeout(left/2))
 	})

@@ -5,7 +5,6 @@ package roster
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"reflect"
@@ -15,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
 // A process whose constructor has inherited a state also leaves one:
@@ -67,16 +67,19 @@ type (
 
 // packedState is an encoded state. It is zero if there is none. Fields may be added.
 type packedState struct {
-	Args    []byte // a hash of the arguments with which its process was started
-	Version int    // of a snapshotter
-	Data    []byte
+	Incarnation incarnation // of its process
+	Version     int         // of a snapshotter
+	Data        []byte
 }
 
-func (s packedState) isZero() bool { return len(s.Args) == 0 }
+func (s packedState) isZero() bool { return len(s.Incarnation) == 0 }
 
-func hashOfArgs(args []byte) []byte {
-	sum := sha256.Sum256(args)
-	return sum[:]
+// incarnation identifies a key from its addition until it is removed or changed, also if it is then added again with
+// equal arguments. It has several dots if nodes have added the key at the same time.
+type incarnation []replica.Dot
+
+func (i incarnation) is(other incarnation) bool {
+	return slices.ContainsFunc(i, func(d replica.Dot) bool { return slices.Contains(other, d) })
 }
 
 // movingState is a state that will go to the successor of its process.
@@ -133,7 +136,7 @@ func (t *attempt) openState(pointer reflect.Value) (*movingState, error) {
 	if typ != nil {
 		s.tracker = typ.New(pointer, nil)
 	}
-	if old := t.inherited.state; !old.isZero() && bytes.Equal(old.Args, hashOfArgs(t.args)) {
+	if old := t.inherited.state; old.Incarnation.is(t.incarnation) {
 		if err := s.load(old); err != nil {
 			t.stateRefused.Store(true)
 			return nil, fmt.Errorf("state lost: this build cannot decode that of the previous process: %w", err)
@@ -192,7 +195,7 @@ func (a *agent) packState(c *child, s *movingState) {
 	t.goroutines.Add(1)
 	a.self.Go(func(context.Context) error {
 		state, dropped, err := s.pack()
-		state.Args = hashOfArgs(t.args)
+		state.Incarnation = t.incarnation
 		if err != nil {
 			a.log.Error("state lost: it cannot be encoded", "key", t.key, "error", err)
 		} else if dropped != nil {

@@ -114,11 +114,13 @@ func (a *agent) lingers(c *child, now time.Time) bool {
 	if t == nil {
 		return false
 	}
-	if t.moved && t.state != nil && t.goroutines.Load() == 0 && !c.superseded && !c.abandoned {
+	left := t.goroutines.Load()
+	if left == 0 && t.moved && t.state != nil && !c.superseded && !c.abandoned {
 		a.packState(c, t.state)
 		t.state = nil
+		left = 1
 	}
-	if left := t.goroutines.Load(); left > 0 && a.decl.shutdown > 0 {
+	if left > 0 && a.decl.shutdown > 0 {
 		limit := a.decl.shutdown
 		if t.failed.Load() {
 			limit = min(limit, maxLingerAfterFailedStart)

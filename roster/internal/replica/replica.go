@@ -78,6 +78,14 @@ func (m *Map) Get(key string) Value {
 	return Value{}
 }
 
+// Dots returns those of the values of a key. A removal or a change replaces all that its replica has seen.
+func (m *Map) Dots(key string) (dots []Dot) {
+	for _, v := range m.values[key] {
+		dots = append(dots, v.Dot)
+	}
+	return dots
+}
+
 // Keys returns the keys in no order.
 func (m *Map) Keys() iter.Seq[string] { return maps.Keys(m.values) }
 
