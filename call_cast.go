@@ -94,7 +94,11 @@ func (o *outgoing) cast(ctx context.Context) error {
 	if a := h.proc.annotate(e.rec, carried); a != (annotation{}) {
 		e.annotate(a)
 	}
-	if err := h.proc.deliver(ctx, callerOf(ctx), &e); err != nil {
+	from := callerOf(ctx)
+	if !o.routed {
+		e.gen = directGen(from.self, h.proc)
+	}
+	if err := h.proc.deliver(ctx, from, &e); err != nil {
 		return o.undelivered(h.String(), err)
 	}
 	return nil

@@ -14,6 +14,7 @@ type outgoing struct {
 	message     parcel
 	owner       ownership // of message
 	intercepted bool      // the sender's interceptor has run or is running
+	routed      bool      // a Via has chosen ref
 	timed       bool      // see callTimed
 
 	dest  any     // a Dest of the state rec.server; a Many for CallAll

@@ -204,7 +204,7 @@ func (o *outgoing) castVia(ctx context.Context) (last error) {
 		if err != nil {
 			return o.viaFailed(last, err)
 		}
-		attempt := outgoing{rec: o.rec, message: o.message, owner: borrowed, intercepted: true, isRef: true, ref: t.to}
+		attempt := outgoing{rec: o.rec, message: o.message, owner: borrowed, intercepted: true, routed: true, isRef: true, ref: t.to}
 		last = attempt.cast(ctx)
 		t.End(last, Load{})
 		if last == nil || !o.another(ctx, t.to, last) {

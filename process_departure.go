@@ -2,8 +2,29 @@
 
 package banyan
 
+import "slices"
+
 // A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
 // runs Terminate, and is then parked: its mailbox still accepts messages, until all senders know that it leaves.
+
+// These are the gens of a local cast to a Ref or a name, as opposed to a Via. See also timerCast.
+const (
+	// directCast is meant for this very process, like those of a goroutine that reads its connection. A successor would
+	// read the same input again, so the cast cannot move.
+	directCast = timerCast + 1 + iota
+	// ownCast was sent by the process's own turn. It can move if the state does.
+	ownCast
+)
+
+func directGen(sender, receiver *Self) uint32 {
+	if sender == receiver {
+		return ownCast
+	}
+	return directCast
+}
+
+// canMove reports whether the cast in e could go to a successor on another node.
+func (e *envelope) canMove() bool { return e.gen != directCast && e.rec.wire.Load() != nil }
 
 // courier takes the casts of a departing server. Its methods are called on the server's turn, in this order.
 type courier interface {
@@ -46,7 +67,7 @@ func (p *Self) departing() *departure {
 
 // refuses reports whether a process that is leaving no longer takes a message. With mu held.
 func (p *Self) refuses(e *envelope) bool {
-	if d := p.departing(); d != nil && d.sealed && e.rec.kind == kindCast && e.rec.wire.Load() == nil {
+	if d := p.departing(); d != nil && d.sealed && e.rec.kind == kindCast && !e.canMove() {
 		return true
 	}
 	return p.dead.Load()
@@ -79,7 +100,7 @@ func (p *Self) stays() bool {
 }
 
 // queuedCasts returns the casts in the mailbox, except those of timers. portable is false if it has a plain message, or
-// a cast that is not registered. With mu held, on the server's turn.
+// a cast that cannot move. With mu held, on the server's turn.
 func (p *Self) queuedCasts() (casts []Leftover, portable bool) {
 	var queues [][]envelope
 	if b := p.inner; b != nil {
@@ -97,7 +118,7 @@ func (p *Self) queuedCasts() (casts []Leftover, portable bool) {
 			if e.gen == timerCast || countUnanswered(queue[i:i+1]) == 0 {
 				continue
 			}
-			if e.rec.kind != kindCast || e.rec.wire.Load() == nil {
+			if e.rec.kind != kindCast || !e.canMove() {
 				return nil, false
 			}
 			casts = append(casts, e.leftover())
@@ -120,3 +141,24 @@ func (internals) Depart(p *Self, reason error, c courier) { p.depart(reason, c) 
 // WatchGoroutines has f called with 1 before each goroutine of Go starts, and with -1 when it has returned. Call it
 // first in the constructor.
 func (internals) WatchGoroutines(p *Self, f func(delta int32)) { p.life().watch = f }
+
+// IsDirect reports whether another goroutine of the node has sent a leftover to the process's Ref or name.
+func (internals) IsDirect(l Leftover) bool { return l.gen == directCast }
+
+// IsOwn reports whether the process's own turn has sent a leftover to its Ref or name.
+func (internals) IsOwn(l Leftover) bool { return l.gen == ownCast }
+
+// HasTimerFor returns a function that reports whether a leftover has the type of one of the server's present timers.
+func (internals) HasTimerFor(p *Self) func(Leftover) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var types []*record
+	if p.ext != nil {
+		for t := range p.ext.timers {
+			if !slices.Contains(types, t.rec) {
+				types = append(types, t.rec)
+			}
+		}
+	}
+	return func(l Leftover) bool { return slices.Contains(types, l.rec) }
+}

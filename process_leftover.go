@@ -4,8 +4,8 @@ package banyan
 
 import (
 	"reflect"
-	"strings"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
@@ -17,7 +17,7 @@ type Leftover struct {
 	Note    any       // pointer to the message
 	Due     time.Time // when its [CastAfter] timer was due, or zero if it was in the mailbox
 	rec     *record
-	fired   bool // a timer put it into the mailbox
+	gen     uint32 // of its envelope; timerCast if a timer put it into the mailbox
 	carried carry.Set
 }
 
@@ -96,7 +96,7 @@ func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 		p.node.deadLetters.Add(1)
 		return e, false
 	}
-	if l.fired {
+	if l.gen == timerCast {
 		e.gen = timerCast
 	}
 	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
@@ -210,5 +210,5 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 
 // leftover is the note in an envelope.
 func (e *envelope) leftover() Leftover {
-	return Leftover{Note: e.rec.msg.pointer(e.rec.msg.onHeap(e.parcel())), rec: e.rec, fired: e.gen == timerCast, carried: e.annotation().carried}
+	return Leftover{Note: e.rec.msg.pointer(e.rec.msg.onHeap(e.parcel())), rec: e.rec, gen: e.gen, carried: e.annotation().carried}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/succession"
 )
 
 // Message is a published message, as a process receives it after [Topics.Deliver].
@@ -42,7 +43,8 @@ func (Change[M]) Immutable() {}
 // after stop.
 //
 // While the mailbox is full, messages wait within the limits of a Subscription. If any are lost, the process receives
-// a [Gap] in their place. It exits with an error if the subscription cannot continue.
+// a [Gap] in their place. It exits with an error if the subscription cannot continue. In the constructor of a
+// roster's process that has moved with its state, the subscription begins with a Gap.
 //
 // Deliver waits and fails as [Topics.Subscribe] does. Each call adds a subscription.
 func (f *Topics[T]) Deliver(self *banyan.Self, topic string) (stop func(), err error) {
@@ -53,9 +55,19 @@ func (f *Topics[T]) Deliver(self *banyan.Self, topic string) (stop func(), err e
 		return nil, err
 	}
 	pid := self.PID()
-	feed(ctx, self, func() error { return f.forward(ctx, sub, topic, pid) })
+	moved := succession.Continues(self)
+	feed(ctx, self, func() error {
+		if moved {
+			if err := push(ctx, pid, Gap{f.name, topic, errMoved}); err != nil {
+				return err
+			}
+		}
+		return f.forward(ctx, sub, topic, pid)
+	})
 	return cancel, nil
 }
+
+var errMoved = fmt.Errorf("%w: the process has moved, and had no subscription meanwhile", ErrLagged)
 
 // forward sends the messages of sub, and of the subscriptions that replace it, until ctx is done.
 func (f *Topics[T]) forward(ctx context.Context, sub *Subscription[T], topic string, to banyan.PID) error {

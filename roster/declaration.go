@@ -73,8 +73,8 @@ func (d *declaration) spec() supervisor.Spec {
 		if err != nil {
 			err = fmt.Errorf("its arguments cannot be sent to other nodes: %w", err)
 		}
-		if err == nil && d.stateType != nil && d.stateType.Kind() != reflect.Interface {
-			_, err = checkState(d.stateType)
+		if err == nil && d.invalid == nil {
+			err = d.checkStateOfPeers(parent)
 		}
 		if err := errors.Join(d.invalid, err); err != nil {
 			return banyan.PID{}, fmt.Errorf("roster %s: %w", d.name, err)
