@@ -38,6 +38,11 @@ func (t target) find(ctx context.Context, a banyan.Attempt) (*directory, banyan.
 	if pid := dir.running(t.key); !pid.IsZero() && len(a.Tried) == 0 {
 		return dir, pid, nil
 	}
+	if a.Cast && len(a.Tried) == 0 {
+		if pid := dir.ownProcess(ctx, t.key); !pid.IsZero() {
+			return dir, pid, nil
+		}
+	}
 	deadline, ok := a.Deadline()
 	if !ok {
 		deadline, _ = bounded(ctx).Deadline()
@@ -79,7 +84,7 @@ func (d dest[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], er
 		if !a.Cast { // a call that comes too late is refused, and repeated
 			return &trial[S]{dir, d.key, ref, nil}, nil
 		}
-		if casts := dir.beginCast(d.key, pid); casts != nil {
+		if casts := dir.beginCast(d.key, pid); casts != nil || dir.ownProcess(ctx, d.key) == pid {
 			return &trial[S]{dir, d.key, ref, casts}, nil
 		}
 	}
@@ -89,7 +94,7 @@ type trial[S any] struct {
 	dir   *directory
 	key   string
 	ref   banyan.Ref[S]
-	casts *atomic.Int32 // it counts this one; nil for a call
+	casts *atomic.Int32 // it counts this one; nil for a call, and for a cast of ownProcess
 }
 
 func (t *trial[S]) Target() banyan.Ref[S] { return t.ref }

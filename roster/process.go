@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/restart"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/roster/internal/handover"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -26,7 +27,7 @@ const (
 
 // attempt is one start of a child, and the process that results.
 type attempt struct {
-	agent *agent // other goroutines may use only its self and log
+	agent *agent // other goroutines may use only its self, log and dir
 	key   string
 	args  []byte
 	began time.Time
@@ -40,10 +41,13 @@ type attempt struct {
 	report     atomic.Uint32 // a handover.Report
 	withdrawn  atomic.Bool
 	released   banyan.Latch
-	left       atomic.Pointer[[]packedCast] // set before a departing process exits
+	left       atomic.Pointer[[]packedCast] // set before a process that moves exits
+	passesOn   atomic.Bool                  // it was withdrawn for a successor, which gets its casts
 	ended      atomic.Bool
 
 	stateRefused atomic.Bool // this build cannot decode the inherited state
+
+	machine turn.Machine[banyan.Message] // nil unless its state is a state machine; only its process uses it
 
 	// For a key that can be idle.
 	used       atomic.Int64 // a time.Duration since began
@@ -213,6 +217,9 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	delete(a.byPID, pid)
 	a.markDirty(c.key)
 	c.attempt.end()
+	if c.attempt.passesOn.Load() {
+		a.dir.endMove(c.key)
+	}
 	if left := c.attempt.left.Swap(nil); left != nil {
 		a.keepParcel(c, contents{casts: *left})
 	}

@@ -72,10 +72,11 @@ func New[S, A any](
 				err = t.inheritState(reflect.ValueOf(state))
 			}
 			if err == nil {
+				t.machine = machineOf(state)
 				err = t.constructed(self)
 			}
 			return state, err
-		}, opts...)
+		}, append([]supervisor.ChildOption{supervisor.With(banyan.Leftovers(t.leaveMailbox))}, opts...)...)
 	}
 	r.d.bothSides = slices.ContainsFunc(opts, func(o supervisor.ChildOption) bool {
 		_, ok := o.(bothSides)

@@ -5,6 +5,7 @@ package roster
 import (
 	"bytes"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -84,6 +85,10 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 			t.report.Store(uint32(handover.Nothing))
 			t.touch() // a message is waiting, or has just been handled
 		case handover.Withdraw:
+			if t.hasSuccessor && errors.Is(reason, ErrMoved) {
+				t.passesOn.Store(true)
+				a.dir.beginMove(c.key, t.pid())
+			}
 			t.withdrawn.Store(true)
 			a.enter(c, stopping, now)
 			a.beginFence(t)
@@ -92,6 +97,9 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 		case handover.Stop:
 			hooks.Do(self, func() {
 				t.tell(handover.Terminates)
+				if t.passesOn.Load() {
+					t.leavePostponed()
+				}
 				self.Stop(reason)
 			})
 		case handover.Release:
@@ -145,14 +153,18 @@ func (c courier) Accepts(casts []banyan.Leftover) bool {
 		return false
 	}
 	if c.expires {
-		return len(casts) == 0 && c.isIdle(time.Now())
+		return len(casts) == 0 && len(c.postponedCasts()) == 0 && c.isIdle(time.Now())
 	}
 	_, err := pack(casts)
 	return err == nil
 }
 
-func (c courier) Declined()    { c.tell(handover.Declined) }
-func (c courier) Terminating() { c.tell(handover.Terminates) }
+func (c courier) Declined() { c.tell(handover.Declined) }
+
+func (c courier) Terminating() {
+	c.leavePostponed()
+	c.tell(handover.Terminates)
+}
 
 func (c courier) Park() {
 	c.tell(handover.Parks)
@@ -163,10 +175,4 @@ func (c courier) Park() {
 	}
 }
 
-func (c courier) Take(leftovers []banyan.Leftover) {
-	casts, err := pack(leftovers)
-	if err != nil {
-		c.agent.log.Error("casts lost: they cannot be sent to another node", "key", c.key, "error", err)
-	}
-	c.left.Store(&casts)
-}
+func (c courier) Take(leftovers []banyan.Leftover) { c.leave(leftovers) }

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// The fence covers only the casts that others have put into a mailbox. A process that moves has two more kinds:
+//
+//   - Those that it sends to itself, also after its PID has been withdrawn. They move with the rest of its mailbox.
+//   - Those that its state machine has postponed. They move ahead of the mailbox.
+
+// machineOf returns the engine of a state that embeds a statem.Machine, or nil.
+func machineOf[S any](state S) turn.Machine[banyan.Message] {
+	behaved, ok := any(state).(banyan.Behaved)
+	if !ok {
+		return nil
+	}
+	machine, _ := behaved.Behaviour().(turn.Machine[banyan.Message])
+	return machine
+}
+
+// postponedEvents returns the events that wait in the state machine, oldest first. It is called on the process's turn.
+func (t *attempt) postponedEvents() []banyan.Message {
+	if t.machine == nil {
+		return nil
+	}
+	return slices.Concat(t.machine.Waiting())
+}
+
+// postponedCasts returns the casts of postponedEvents, except those of timers.
+func (t *attempt) postponedCasts() (casts []banyan.Leftover) {
+	for _, event := range t.postponedEvents() {
+		if cast, ok := hooks.LeftoverOf(event); ok && !hooks.FromTimer(cast) {
+			casts = append(casts, cast)
+		}
+	}
+	return casts
+}
+
+// leavePostponed passes the postponed casts and calls to the successor. It is called on the process's last turn.
+func (t *attempt) leavePostponed() {
+	t.leave(t.postponedCasts())
+	for _, event := range t.postponedEvents() {
+		hooks.RefuseKept(t.self.Load(), event) // its caller sends it again
+	}
+}
+
+// leaveMailbox gets the casts that are still queued when a process exits without a departure.
+func (t *attempt) leaveMailbox(leftovers []banyan.Leftover) {
+	if t.passesOn.Load() {
+		t.leave(leftovers)
+	}
+}
+
+// leave adds casts to those for the successor.
+func (t *attempt) leave(leftovers []banyan.Leftover) {
+	casts, err := pack(leftovers)
+	if err != nil {
+		t.agent.log.Error("casts lost: they cannot be sent to another node", "key", t.key, "error", err)
+	}
+	if earlier := t.left.Load(); earlier != nil {
+		casts = slices.Concat(*earlier, casts)
+	}
+	t.left.Store(&casts)
+}
+
+// ownProcess returns the sender of a cast to its own key, if that is being constructed or is moving. Otherwise it
+// returns zero. Such a process must not wait for the key to run, because the key waits for the process.
+func (d *directory) ownProcess(ctx context.Context, key string) banyan.PID {
+	self, ok := ctx.(*banyan.Self)
+	if !ok {
+		return banyan.PID{}
+	}
+	if v, ok := constructing.Load(self); ok {
+		if t := v.(*attempt); t.agent.dir == d && t.key == key {
+			return self.PID()
+		}
+	}
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if d.moving[key] == self.PID() {
+		return self.PID()
+	}
+	return banyan.PID{}
+}
+
+// beginMove precedes the withdrawal of a process that has a successor.
+func (d *directory) beginMove(key string, pid banyan.PID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.moving[key] = pid
+}
+
+// endMove follows its exit.
+func (d *directory) endMove(key string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	delete(d.moving, key)
+}
