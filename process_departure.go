@@ -2,7 +2,10 @@
 
 package banyan
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
 // runs Terminate, and is then parked: its mailbox still accepts messages, until all senders know that it leaves.
@@ -161,4 +164,18 @@ func (internals) HasTimerFor(p *Self) func(Leftover) bool {
 		}
 	}
 	return func(l Leftover) bool { return slices.Contains(types, l.rec) }
+}
+
+// DueOf returns when a timer fires, or has fired.
+func (internals) DueOf(t *Timer) time.Time {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.p.node.sched.Time(t.due)
+}
+
+// MessageOf is NewMessage for a leftover. It reports false if the server cannot handle that.
+func (internals) MessageOf(p *Self, l Leftover) (Message, bool) {
+	l.gen = timerCast
+	e, ok := p.envelopeOf(l)
+	return Message{&e, true}, ok
 }

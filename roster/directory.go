@@ -58,7 +58,7 @@ type directory struct {
 	failing       map[string]bool          // the keys whose location is failing
 	keys          map[string]location      // nil until the first agent starts
 	waiting       map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
-	moving        map[string]banyan.PID    // by key, the local processes that are withdrawn and have a successor
+	stopping      map[string]banyan.PID    // by key, the local processes that are withdrawn
 	withdrawn     []withdrawal
 	kept          *replica.Map // from the last agent, if it has stopped in order
 
@@ -88,7 +88,7 @@ func (d *directory) open(agent banyan.PID, demand func(context.Context, string) 
 	d.demand = demand
 	d.keys = map[string]location{}
 	d.failing = map[string]bool{}
-	d.moving = map[string]banyan.PID{}
+	d.stopping = map[string]banyan.PID{}
 	keys := d.kept
 	d.kept = nil
 	if keys == nil {

@@ -13,7 +13,7 @@ import (
 
 // The fence covers only the casts that others have put into a mailbox. A process that moves has two more kinds:
 //
-//   - Those that it sends to itself, also after its PID has been withdrawn. They move with the rest of its mailbox.
+//   - Those that it sends to itself, also after its PID has been withdrawn. They move if its state does.
 //   - Those that its state machine has postponed. They move ahead of the mailbox.
 
 // machineOf returns the engine of a state that embeds a statem.Machine, or nil.
@@ -46,6 +46,7 @@ func (t *attempt) postponedCasts() (casts []banyan.Leftover) {
 
 // leavePostponed passes the postponed casts and calls to the successor. It is called on the process's last turn.
 func (t *attempt) leavePostponed() {
+	t.leaveTimeouts()
 	t.leave(t.postponedCasts())
 	for _, event := range t.postponedEvents() {
 		hooks.RefuseKept(t.self.Load(), event) // its caller sends it again
@@ -55,8 +56,23 @@ func (t *attempt) leavePostponed() {
 // leaveMailbox gets the casts that are still queued when a process exits without a departure.
 func (t *attempt) leaveMailbox(leftovers []banyan.Leftover) {
 	if t.passesOn.Load() {
-		t.leave(leftovers)
+		t.leaveQueued(leftovers)
 	}
+}
+
+// leaveQueued passes on the timers and the mailbox, except what is meant only for this process.
+func (t *attempt) leaveQueued(leftovers []banyan.Leftover) {
+	var casts []banyan.Leftover
+	for _, l := range leftovers {
+		switch {
+		case hooks.FromTimer(l):
+			t.leaveTimer(l)
+		case hooks.IsDirect(l), hooks.IsOwn(l) && t.state == nil:
+		default:
+			casts = append(casts, l)
+		}
+	}
+	t.leave(casts)
 }
 
 // leave adds casts to those for the successor.
@@ -71,7 +87,7 @@ func (t *attempt) leave(leftovers []banyan.Leftover) {
 	t.left.Store(&casts)
 }
 
-// ownProcess returns the sender of a cast to its own key, if that is being constructed or is moving. Otherwise it
+// ownProcess returns the sender of a cast to its own key, if that is being constructed or stopped. Otherwise it
 // returns zero. Such a process must not wait for the key to run, because the key waits for the process.
 func (d *directory) ownProcess(ctx context.Context, key string) banyan.PID {
 	self, ok := ctx.(*banyan.Self)
@@ -85,22 +101,22 @@ func (d *directory) ownProcess(ctx context.Context, key string) banyan.PID {
 	}
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	if d.moving[key] == self.PID() {
+	if d.stopping[key] == self.PID() {
 		return self.PID()
 	}
 	return banyan.PID{}
 }
 
-// beginMove precedes the withdrawal of a process that has a successor.
-func (d *directory) beginMove(key string, pid banyan.PID) {
+// beginStop precedes the withdrawal of a process.
+func (d *directory) beginStop(key string, pid banyan.PID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.moving[key] = pid
+	d.stopping[key] = pid
 }
 
-// endMove follows its exit.
-func (d *directory) endMove(key string) {
+// endStop follows its exit.
+func (d *directory) endStop(key string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.moving, key)
+	delete(d.stopping, key)
 }

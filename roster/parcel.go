@@ -99,8 +99,11 @@ func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
 	state := p.state
 	state.Data = state.Data[m.StateOffset:]
 	if len(state.Data) > partSize {
-		state.Data = state.Data[:partSize]
+		state.Data, state.Timers = state.Data[:partSize], nil
 		return parcelPart{State: state, More: true}, nil
+	}
+	if m.Offset > 0 || m.StateOffset > 0 && len(state.Data) == 0 { // an earlier part has had them
+		state.Timers = nil
 	}
 	end := m.Offset
 	for size := len(state.Data); end < len(p.casts) && size < partSize; end++ {
@@ -143,6 +146,7 @@ func fetchFrom(ctx context.Context, holder banyan.PID, key string) (contents, er
 			continue
 		}
 		part.State.Data = append(got.state.Data, part.State.Data...)
+		part.State.Timers = append(got.state.Timers, part.State.Timers...)
 		got.state, got.casts = part.State, append(got.casts, part.Casts...)
 		if !part.More {
 			return got, nil

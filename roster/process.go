@@ -48,7 +48,10 @@ type attempt struct {
 
 	stateRefused atomic.Bool // this build cannot decode the inherited state
 
-	machine turn.Machine[banyan.Message] // nil unless its state is a state machine; only its process uses it
+	machine      turn.Machine[banyan.Message] // nil unless its state is a state machine; only its process uses it
+	machineMoves bool                         // it is part of the state that moves
+
+	isConstructorsTimer func(banyan.Leftover) bool // set after the constructor
 
 	// For a key that can be idle.
 	used       atomic.Int64 // a time.Duration since began
@@ -93,7 +96,9 @@ func (t *attempt) constructed(self *banyan.Self) error {
 		return t.stateErr
 	}
 	t.touch()
+	t.isConstructorsTimer = hooks.HasTimerFor(self)
 	if t.decided.CompareAndSwap(false, true) { // otherwise it is about to exit, and would lose the casts
+		t.inheritTimers(self)
 		t.inherit(self)
 	}
 	return nil
@@ -218,9 +223,7 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	delete(a.byPID, pid)
 	a.markDirty(c.key)
 	c.attempt.end()
-	if c.attempt.passesOn.Load() {
-		a.dir.endMove(c.key)
-	}
+	a.dir.endStop(c.key)
 	if left := c.attempt.left.Swap(nil); left != nil {
 		a.keepParcel(c, contents{casts: *left})
 	}

@@ -289,7 +289,7 @@ func TestReportedPostponedCastOutlastsIdleTime(t *testing.T) {
 
 // A state machine sets its timeout in Enter, and moves while that runs.
 // https://github.com/akka/akka-core/issues/19688
-func TestReportedTimeoutOfEnterRestartsAfterAMove(t *testing.T) {
+func TestReportedTimeoutOfEnterMoves(t *testing.T) {
 	simulate(t, 1, nil, func(w *world) {
 		gates := roster.OnDemand("gates", newGate, time.Hour)
 		w.run("a@sim", gates.Spec())
@@ -636,6 +636,49 @@ func TestReportedManyKeysStartAndStopAtOnce(t *testing.T) {
 		senders.Wait()
 		pass(12 * time.Second)
 		h.expectEmpty(count)
+		h.expectNoLoss()
+	})
+}
+
+// A state machine moves while its state timeout runs.
+// https://github.com/akka/akka-core/issues/19688
+func TestReportedStateTimeoutMoves(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		gates := roster.OnDemand("gates", newGate, time.Hour)
+		w.run("a@sim", gates.Spec())
+		ask(w, "a@sim", gates.Of("k"), setGate{"open", time.Minute})
+		w.run("b@sim", gates.Spec())
+		w.check(w.leave("a@sim"))
+		pass(2 * time.Minute)
+		w.expectGate(gates.Of("k"), "closed []")
+	})
+}
+
+// The constructor sets a timeout for the first state. The machine moves after it has left that state.
+// https://github.com/akka/akka-core/issues/19688
+func TestReportedTimeoutOfFirstStateStaysCanceled(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		gates := roster.OnDemand("gates", func(context.Context, *banyan.Self, string) (*gate, error) {
+			g := &gate{Machine: statem.In("new")}
+			statem.StateTimeout(g, time.Minute, closeGate{})
+			return g, nil
+		}, time.Hour)
+		w.run("a@sim", gates.Spec())
+		ask(w, "a@sim", gates.Of("k"), setGate{State: "open"})
+		w.run("b@sim", gates.Spec())
+		w.check(w.leave("a@sim"))
+		pass(2 * time.Minute)
+		w.expectGate(gates.Of("k"), "open []")
+	})
+}
+
+// A key is removed while its process casts to that key.
+func TestReportedOwnKeyDuringRemoval(t *testing.T) {
+	withHotel(t, time.Hour, func(h *hotel) {
+		h.open("a@sim")
+		h.tell("a@sim", 1, note{For: 100 * time.Millisecond, Again: 5, ByKey: true})
+		h.check(h.guests.Remove(h.on("a@sim"), "k0"))
+		pass(20 * time.Second)
 		h.expectNoLoss()
 	})
 }

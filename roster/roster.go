@@ -11,6 +11,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/succession"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -67,12 +68,16 @@ func New[S, A any](
 			}
 			constructing.Store(self, t)
 			defer constructing.Delete(self)
+			if t.inheritsState() {
+				defer succession.Begin(self)()
+			}
 			state, err = start(ctx, self, key, args)
 			if err == nil && r.d.stateType != nil {
 				err = t.inheritState(reflect.ValueOf(state))
 			}
 			if err == nil {
 				t.machine = machineOf(state)
+				t.machineMoves = t.machine != nil && t.state != nil && t.state.pointer.Equal(reflect.ValueOf(state))
 				err = t.constructed(self)
 			}
 			return state, err

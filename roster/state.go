@@ -70,6 +70,9 @@ type packedState struct {
 	Incarnation incarnation // of its process
 	Version     int         // of a snapshotter
 	Data        []byte
+
+	Timers      []packedTimer
+	HasTimeouts bool // Timers has all timeouts of its state machine
 }
 
 func (s packedState) isZero() bool { return len(s.Incarnation) == 0 }
@@ -87,6 +90,10 @@ type movingState struct {
 	pointer reflect.Value
 	typ     *codec.Type    // nil for a snapshotter
 	tracker *codec.Tracker // likewise. It keeps the fields that only another build has
+
+	// Its process sets these as it exits.
+	timers      []packedTimer
+	hasTimeouts bool
 }
 
 // checkState returns how a type of state is encoded, which is nil if it encodes itself.
@@ -127,6 +134,9 @@ func (t *attempt) inheritState(pointer reflect.Value) error {
 	return t.stateErr
 }
 
+// inheritsState reports whether the parcel has a state for this process. Only the start may call it.
+func (t *attempt) inheritsState() bool { return t.inherited.state.Incarnation.is(t.incarnation) }
+
 func (t *attempt) openState(pointer reflect.Value) (*movingState, error) {
 	typ, err := checkState(pointer.Type())
 	if err != nil {
@@ -136,8 +146,8 @@ func (t *attempt) openState(pointer reflect.Value) (*movingState, error) {
 	if typ != nil {
 		s.tracker = typ.New(pointer, nil)
 	}
-	if old := t.inherited.state; old.Incarnation.is(t.incarnation) {
-		if err := s.load(old); err != nil {
+	if t.inheritsState() {
+		if err := s.load(t.inherited.state); err != nil {
 			t.stateRefused.Store(true)
 			return nil, fmt.Errorf("state lost: this build cannot decode that of the previous process: %w", err)
 		}
@@ -195,7 +205,7 @@ func (a *agent) packState(c *child, s *movingState) {
 	t.goroutines.Add(1)
 	a.self.Go(func(context.Context) error {
 		state, dropped, err := s.pack()
-		state.Incarnation = t.incarnation
+		state.Incarnation, state.Timers, state.HasTimeouts = t.incarnation, s.timers, s.hasTimeouts
 		if err != nil {
 			a.log.Error("state lost: it cannot be encoded", "key", t.key, "error", err)
 		} else if dropped != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/pubsub"
 	"github.com/banyan-go/banyan/roster"
 	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
@@ -93,6 +94,9 @@ func (lookV2) Call(r *roomV2, _ *banyan.Self) (roomV2, error) { return *r, nil }
 
 func init() {
 	banyan.RegisterCast[move]("%move")
+	banyan.RegisterCast[moveLater]("%move_later")
+	banyan.RegisterCast[line]("%line")
+	banyan.RegisterCall[countGaps]("%count_gaps")
 	banyan.RegisterCall[look]("%look")
 	banyan.RegisterCall[fillRoom]("%fill_room")
 	banyan.RegisterCast[crashRoom]("%crash_room")
@@ -212,9 +216,10 @@ func TestStateThatCannotMoveIsReported(t *testing.T) {
 	simulate(t, 1, nil, func(w *world) {
 		type retyped struct{ Moves string }
 		rooms := roster.OnDemand("rooms", newRoom, time.Hour)
-		other := roster.OnDemand("rooms", func(context.Context, *banyan.Self, string) (*retyped, error) {
-			return &retyped{}, nil
-		}, time.Hour)
+		other := roster.New("rooms", func(_ context.Context, self *banyan.Self, _ string, _ struct{}) (*retyped, error) {
+			s := &retyped{} // no start can know this type
+			return s, roster.Inherit(self, s)
+		})
 		w.run("a@sim", rooms.Spec())
 		ask(w, "a@sim", rooms.Of("unregistered"), fillRoom{Unregistered: true})
 		ask(w, "a@sim", rooms.Of("retyped"), look{})
@@ -349,6 +354,124 @@ func TestMachinesAndSnapshotsMove(t *testing.T) {
 		}
 		if got := ask(w, "b@sim", tallies.Of("k"), getCursor{}); got != "2 from 3" {
 			t.Errorf("the snapshot has %q", got)
+		}
+	})
+}
+
+// moveLater sets a timer for a move.
+type moveLater struct{ After time.Duration }
+
+func (m moveLater) Cast(_ *room, self *banyan.Self) error {
+	banyan.CastAfter(self, m.After, move{})
+	return nil
+}
+
+func TestTimerOfAHandlerMovesWithTheState(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		rooms := roster.OnDemand("rooms", newRoom, time.Hour)
+		w.run("a@sim", rooms.Spec())
+		ask(w, "a@sim", rooms.Of("k"), fillRoom{Bytes: 3 << 20}) // it takes several parts
+		w.check(banyan.Cast(w.on("a@sim"), rooms.Of("k"), moveLater{time.Minute}))
+		due := time.Now().Add(time.Minute)
+		w.run("b@sim", rooms.Spec())
+		w.check(w.leave("a@sim"))
+		pass(time.Until(due) - time.Second)
+		early := ask(w, "b@sim", rooms.Of("k"), look{}).Moves
+		pass(3 * time.Second)
+		if late := ask(w, "b@sim", rooms.Of("k"), look{}).Moves; early != 0 || late != 1 {
+			t.Errorf("got %d moves before the timer is due, and %d after", early, late)
+		}
+	})
+}
+
+func TestBuildWhoseStateDoesNotFitIsRefused(t *testing.T) {
+	type renamed struct{ Turns int }
+	type retyped struct{ Moves float64 }
+	simulate(t, 1, nil, func(w *world) {
+		w.run("a@sim", roster.OnDemand("rooms", newRoom, time.Hour).Spec())
+		node := w.joinWithoutRoster("b@sim").node
+		pass(2 * time.Second)
+		for want, spec := range map[string]supervisor.Spec{
+			"looks like a rename": roster.Singleton("rooms", zero[renamed]).Spec(),
+			"is now float64":      roster.Singleton("rooms", zero[retyped]).Spec(),
+		} {
+			_, err := supervisor.New("top", supervisor.OneForOne, spec).Start(node)
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+		}
+	})
+}
+
+func zero[S any](context.Context, *banyan.Self) (*S, error) { return new(S), nil }
+
+// line is what the reader of a feed has read.
+type line struct{ Number int }
+
+func (m line) Cast(f *feed, _ *banyan.Self) error {
+	pass(20 * time.Millisecond)
+	if m.Number != f.cursor {
+		return fmt.Errorf("got line %d at the cursor %d", m.Number, f.cursor)
+	}
+	f.cursor++
+	return nil
+}
+
+// The reader is ahead of its process, so the old mailbox has lines that the successor reads again.
+func TestReaderContinuesAtTheCursor(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		feeds := roster.New("feeds", func(_ context.Context, self *banyan.Self, _ string, _ int) (*feed, error) {
+			f, me := &feed{}, banyan.Me[*feed](self)
+			err := roster.Inherit(self, &f.cursor)
+			from := f.cursor
+			self.Go(func(ctx context.Context) error {
+				for n := from; n < 600 && banyan.Cast(ctx, me, line{n}) == nil; n++ {
+					pass(15 * time.Millisecond)
+				}
+				return nil
+			})
+			return f, err
+		})
+		w.run("a@sim", feeds.Spec())
+		w.check(feeds.Add(w.on("a@sim"), "k", 0))
+		w.run("b@sim", feeds.Spec())
+		w.check(w.leave("a@sim"))
+		pass(20 * time.Second)
+		if got := ask(w, "b@sim", feeds.Of("k"), getCursor{}); !strings.HasPrefix(got, "600 ") || len(w.warnings()) > 0 {
+			t.Errorf("the cursor is %s, and the log has %q", got, w.warnings())
+		}
+	})
+}
+
+// listener counts the gaps of its subscription.
+type listener struct{ Gaps int }
+
+func (l *listener) Info(_ *banyan.Self, m any) error {
+	if gap, ok := m.(pubsub.Gap); ok && errors.Is(gap.Err, pubsub.ErrLagged) {
+		l.Gaps++
+	}
+	return nil
+}
+
+type countGaps struct{}
+
+func (countGaps) Call(l *listener, _ *banyan.Self) (int, error) { return l.Gaps, nil }
+
+var news = pubsub.NewTopics[string]("news")
+
+func TestSubscriberThatHasMovedGetsAGap(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		reader := roster.Singleton("reader", func(_ context.Context, self *banyan.Self) (*listener, error) {
+			_, err := news.Deliver(self, "world")
+			return &listener{}, err
+		})
+		w.run("a@sim", reader.Spec())
+		before := ask(w, "a@sim", reader, countGaps{})
+		w.run("b@sim", reader.Spec())
+		w.check(w.leave("a@sim"))
+		pass(5 * time.Second)
+		if after := ask(w, "b@sim", reader, countGaps{}); before != 0 || after != 1 {
+			t.Errorf("got %d gaps before the move, and %d after", before, after)
 		}
 	})
 }

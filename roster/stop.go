@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -88,8 +89,8 @@ func (a *agent) continueStop(c *child, goal handover.Goal, reason error, now tim
 		case handover.Withdraw:
 			if t.hasSuccessor && errors.Is(reason, ErrMoved) {
 				t.passesOn.Store(true)
-				a.dir.beginMove(c.key, t.pid())
 			}
+			a.dir.beginStop(c.key, t.pid())
 			t.withdrawn.Store(true)
 			a.enter(c, stopping, now)
 			a.beginFence(t)
@@ -158,6 +159,9 @@ func (c courier) Accepts(casts []banyan.Leftover) bool {
 	if c.expires {
 		return len(casts) == 0 && len(c.postponedCasts()) == 0 && c.isIdle(time.Now())
 	}
+	if c.state == nil && slices.ContainsFunc(casts, hooks.IsOwn) { // they belong to the state that stays behind
+		return false
+	}
 	_, err := leftover.Pack(casts)
 	return err == nil
 }
@@ -178,4 +182,4 @@ func (c courier) Park() {
 	}
 }
 
-func (c courier) Take(leftovers []banyan.Leftover) { c.leave(leftovers) }
+func (c courier) Take(leftovers []banyan.Leftover) { c.leaveQueued(leftovers) }

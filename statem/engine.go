@@ -27,6 +27,8 @@ type engine[St comparable] struct {
 	phase phase
 	fault error // a misplaced action, which fails the step
 
+	continues bool // it takes over the state of another machine, which has entered that
+
 	limits  banyan.Limits // of the postponed events
 	bytes   int64         // of the postponed events
 	dropped int           // since a change of state last made space
@@ -115,7 +117,7 @@ func (e *engine[St]) Begin(self *banyan.Self, state any) (err error) { //lint:an
 	case e.saving != nil:
 		err = e.saving.host.Start()
 	default:
-		e.said.repeat = true
+		e.said.repeat = !e.continues
 		err = e.settle()
 	}
 	if err != nil || self.Ending() {

@@ -25,6 +25,19 @@ type Machine[M any] interface {
 	RollBack(restore func() bool) bool
 	// Waiting returns the events that it has taken from the mailbox, and has yet to handle, in order.
 	Waiting() (postponed, released []M)
+
+	// Timeouts returns those that are running, in a machine without a host.
+	Timeouts() []Timeout[M]
+	// Continue is called after the constructor of such a machine, if that has the state of another. The timeouts replace
+	// the actions of the constructor, and the state is not entered again.
+	Continue(timeouts []Timeout[M])
+}
+
+// Timeout is a running timeout of a [Machine].
+type Timeout[M any] struct {
+	Name  string
+	Left  time.Duration
+	Event M
 }
 
 // MachineHost is the gate's side of a [Machine]. A method that fails makes the turn fail.
