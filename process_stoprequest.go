@@ -14,9 +14,6 @@ func (internals) RequestStops(p *Self) {
 	}
 }
 
-// Stopping reports whether Node.Stop has been called.
-func (internals) Stopping(n *Node) bool { return n.stopBegun.Load() }
-
 // requestStop queues a request in place of an exit signal, if the server wants that. It is called with mu held, and
 // releases it if it returns true.
 func (p *Self) requestStop(from PID, how exitKind) bool {
