@@ -396,7 +396,9 @@ func (h *host) offerCasts() {
 		}
 		if heir := v.bySlot[w.Slot]; heir != d.heir {
 			h.setHeir(d, heir)
-			_ = banyan.Cast(banyan.NoWait(h.self), hostAt(h.pool, heir.Node), offer{w.PID, heir}) // see maxOffers
+			if banyan.Cast(banyan.NoWait(h.self), hostAt(h.pool, heir.Node), offer{w.PID, heir}) != nil {
+				h.setHeir(d, banyan.PID{}) // the next tick repeats the offer
+			}
 		}
 	}
 }
