@@ -32,6 +32,7 @@ type record struct {
 	nilable          bool    // a message may be nil, which nobody can handle
 	foreign          bool    // server is foreignType
 	own              bool    // see isOwnMessage
+	repeated         bool    // it is a repeatedCast
 	audited          bool    // it is an audit.Request
 	system           bool    // it is the record of system messages
 	plumbing         bool    // one of Banyan's unexported types without a label, whose name means nothing to a user
@@ -256,6 +257,7 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())
 	r.asType.r, r.own = r, isOwnMessage(t)
+	r.repeated = r.own && t.Implements(reflect.TypeFor[repeatedCast]())
 	if labeled, ok := reflect.Zero(t).Interface().(turn.Labeled); ok && r.own {
 		r.name = labeled.MessageLabel()
 	}

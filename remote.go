@@ -335,8 +335,8 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 	return n.sendTyped(ctx, from, s, nil)
 }
 
-// sendTyped implements sendTerm. typed describes the value of a cast, and is otherwise nil.
-func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, typed *payload) error {
+// sendTyped implements sendTerm. cast describes the value if that is a cast, and is otherwise nil.
+func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, cast *record) error {
 	if from.self != nil {
 		if from.self.dead.Load() {
 			return ErrKilled
@@ -361,7 +361,7 @@ func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, typed *pay
 		if l.isFull(s.To) {
 			err = ErrMailboxFull
 		} else {
-			err = l.sendSized(ctx, from, s, 0, false, l.flowSize(s, typed))
+			err = l.sendSized(ctx, from, s, 0, false, l.flowSize(s, cast))
 		}
 	}
 	if err != nil {
@@ -398,7 +398,7 @@ func castRemote(ctx context.Context, h *handle, rec *record, m any, carried carr
 	if h.name != nil {
 		s.Op = OpSendName
 	}
-	err := h.node.sendTyped(ctx, from, s, &rec.msg)
+	err := h.node.sendTyped(ctx, from, s, rec)
 	*s = Signal{}
 	signals.Put(s)
 	return err

@@ -12,6 +12,11 @@ package banyan
 // The reader acknowledges what it has queued, not what was handled, so a slow process never closes the window.
 // remote_outflow.go is the sending side, and remote_inflow.go the receiving side.
 
+// repeatedCast is a cast of Banyan's own whose sender bounds its traffic and makes up for a loss. It is outside flow
+// control at both ends, so that users' messages cannot hold it up: it needs neither window nor allowance, and ignores
+// notices. If it does not fit into its mailbox, it is dropped, and causes no notice.
+type repeatedCast interface{ RepeatedIfLost() }
+
 // address is how a sender names a process on another node. At most one field is set. The zero address is the node.
 type address struct {
 	PID   PID       `etf:",omitempty"`

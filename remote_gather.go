@@ -113,31 +113,29 @@ func (e *envelope) castBody() Body {
 // enqueueAll queues the casts and plain messages that the peer has sent to q at an address. It reports false if q has
 // exited.
 func (l *remoteNode) enqueueAll(q *Self, at address, list []envelope, co *sched.Coro) bool {
-	admits := l.admitsExcess(q)
-	wake, excess, err := q.putAll(list, admits)
+	wake, dropped, err := q.putAll(list, l.flowControl.Load())
 	if err == ErrNoProcess {
 		return false
 	}
 	if wake {
 		q.wake(co, false)
 	}
-	if excess == 0 {
-		return true
-	}
-	if !admits {
-		l.n.deadLetters.Add(uint64(excess))
-		l.n.dropped.Add(uint64(excess))
-		for range excess {
+	if dropped > 0 {
+		l.n.deadLetters.Add(uint64(dropped))
+		l.n.dropped.Add(uint64(dropped))
+		for range dropped {
 			l.n.overflow(q)
 		}
 	}
-	l.pushBack(q, at, err)
+	if err != nil {
+		l.pushBack(q, at, err)
+	}
 	return true
 }
 
-// putAll is put for several messages. excess is how many of them did not fit, and err why. With admit they are queued
-// nevertheless.
-func (p *Self) putAll(list []envelope, admit bool) (wake bool, excess int, err error) {
+// putAll is put for several messages. One that does not fit is queued nevertheless under flowControl, and otherwise
+// dropped. Both set err. A repeatedCast is dropped in any case, and sets no err.
+func (p *Self) putAll(list []envelope, flowControl bool) (wake bool, dropped int, err error) {
 	p.mu.Lock()
 	if p.dead.Load() {
 		p.mu.Unlock()
@@ -148,18 +146,23 @@ func (p *Self) putAll(list []envelope, admit bool) (wake bool, excess int, err e
 		if p.outer != nil {
 			n = p.outer.queued()
 		}
-		if why := p.take(&list[i], n, false); why != nil {
-			excess, err = excess+1, why
-			if admit {
-				p.takeExcess(&list[i], n)
-			}
+		switch why := p.take(&list[i], n, false); {
+		case why == nil:
+		case list[i].rec.repeated:
+			dropped++
+		case flowControl:
+			p.takeExcess(&list[i], n)
+			err = why
+		default:
+			dropped++
+			err = why
 		}
 	}
-	if admit || excess < len(list) {
+	if dropped < len(list) {
 		wake = p.schedule(list[0].rec)
 	}
 	p.mu.Unlock()
-	return wake, excess, err
+	return wake, dropped, err
 }
 
 // takeAll is take for several messages, if there is room for all of them. It returns how many it took. With mu held.

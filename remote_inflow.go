@@ -24,19 +24,9 @@ type inflow struct {
 	closed bool
 }
 
-// admitsExcess reports whether the peer's messages for q are queued beyond its limits.
-func (l *remoteNode) admitsExcess(q *Self) bool {
-	if !l.flowControl.Load() {
-		return false
-	}
-	// A notice would also stop the messages that bypass the mailbox. Their senders repeat what is dropped.
-	a := l.n.onArrival.Load()
-	return a == nil || a.to != q
-}
-
 // pushBack notifies the peer that its message to q, at that address, did not fit. why is ErrMailboxFull or ErrNodeBusy.
 func (l *remoteNode) pushBack(q *Self, at address, why error) {
-	if !l.admitsExcess(q) {
+	if !l.flowControl.Load() {
 		l.tellFull(q.pid)
 		return
 	}

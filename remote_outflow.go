@@ -38,14 +38,16 @@ type outflow struct {
 	closed    bool
 }
 
-// flowSize returns what a signal counts against the window, or 0 if flow control does not apply to it. typed describes
+// flowSize returns what a signal counts against the window, or 0 if flow control does not apply to it. cast describes
 // the value if that is a cast, and is otherwise nil.
-func (l *remoteNode) flowSize(s *Signal, typed *payload) int64 {
+func (l *remoteNode) flowSize(s *Signal, cast *record) int64 {
 	switch {
 	case !l.flowControl.Load() || !s.isOneWay():
 		return 0
-	case typed != nil:
-		return envelopeBytes + int64(typed.plan.Size(dataOf(s.Body.Value))+len(s.Body.Carried))
+	case cast != nil && cast.repeated:
+		return 0
+	case cast != nil:
+		return envelopeBytes + int64(cast.msg.plan.Size(dataOf(s.Body.Value))+len(s.Body.Carried))
 	}
 	return envelopeBytes + int64(sizeOfAny(&s.Body.Value))
 }

@@ -300,7 +300,8 @@ func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
 		if _, err = q.enqueue(&e, co, false); err == nil {
 			return
 		}
-		if err != ErrNoProcess {
+		// A call may fail for its size alone. A notice would also stop the small ones.
+		if err != ErrNoProcess && !q.hasCapacity() {
 			l.pushBack(q, addressOf(s), err)
 		}
 	}

@@ -284,6 +284,9 @@ type frameServer struct{ m *member }
 // frameNote is a frame in its envelope.
 type frameNote struct{ Data []byte }
 
+// RepeatedIfLost exempts frames from flow control. Raft bounds its own traffic.
+func (frameNote) RepeatedIfLost() {}
+
 // Cast hands the frame to the host. One that is not for this database, or is no frame, costs nothing but itself.
 func (m frameNote) Cast(g *frameServer, _ *banyan.Self) error {
 	in := g.m

@@ -44,6 +44,9 @@ type update struct {
 	Clock   replica.Clock // with a tick, if it has changed
 }
 
+// RepeatedIfLost exempts updates from flow control. The next one shows the gap.
+func (update) RepeatedIfLost() {}
+
 // status is what an agent says about itself.
 type status struct {
 	Joined   bool // its view has been settled once
