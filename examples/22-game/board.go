@@ -89,7 +89,8 @@ type Standing struct{ Score, Place int }
 func (b *Board) standing(ctx context.Context, player string) (s Standing, err error) {
 	err = b.store.View(ctx, func(tx *db.Tx) (err error) {
 		s.Place = 1
-		if s.Score, err = b.scores.Get(tx, player); err != nil {
+		s.Score, err = b.scores.Get(tx, player)
+		if err != nil {
 			return err
 		}
 		for _, err := range b.ranks.All(tx, db.Range[Rank]{From: &Rank{Score: s.Score + 1}}) {

@@ -12,8 +12,9 @@ import (
 	"github.com/banyan-go/banyan/roster"
 )
 
+var rooms = roster.OnDemand("rooms", newRoom, time.Minute)
+
 var (
-	rooms   = roster.OnDemand("rooms", newRoom, time.Minute)
 	frames  = pubsub.NewTopics[Frame]("frames")
 	viewers = pubsub.NewPresence[struct{}]("viewers")
 
