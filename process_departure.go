@@ -2,10 +2,7 @@
 
 package banyan
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
 // runs Terminate, and is then parked: its mailbox still accepts messages, until all senders know that it leaves.
@@ -151,19 +148,27 @@ func (internals) IsDirect(l Leftover) bool { return l.gen == directCast }
 // IsOwn reports whether the process's own turn has sent a leftover to its Ref or name.
 func (internals) IsOwn(l Leftover) bool { return l.gen == ownCast }
 
-// HasTimerFor returns a function that reports whether a leftover has the type of one of the server's present timers.
-func (internals) HasTimerFor(p *Self) func(Leftover) bool {
+// MoveTimers says that the timers of CastAfter will go to a successor, so that their messages must be registered. The
+// types of the present timers are exempt, because the successor's constructor sets them again. The result reports
+// whether a leftover of a timer moves. Call it at the end of the constructor.
+func (internals) MoveTimers(p *Self) (moves func(Leftover) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var types []*record
-	if p.ext != nil {
-		for t := range p.ext.timers {
-			if !slices.Contains(types, t.rec) {
-				types = append(types, t.rec)
-			}
+	exempt := map[*record]bool{}
+	if !p.dead.Load() {
+		r := p.related()
+		for t := range r.timers {
+			exempt[t.rec] = true
 		}
+		r.timerMoves = func(rec *record) bool { return !exempt[rec] }
 	}
-	return func(l Leftover) bool { return slices.Contains(types, l.rec) }
+	return func(l Leftover) bool { return !exempt[l.rec] }
+}
+
+func (p *Self) movesTimer(rec *record) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.ext != nil && p.ext.timerMoves != nil && p.ext.timerMoves(rec)
 }
 
 // DueOf returns when a timer fires, or has fired.

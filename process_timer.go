@@ -51,6 +51,10 @@ func CastAfter[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 
 func castAfter(self *Self, d time.Duration, rec *record, m parcel) *Timer {
 	e := self.timerEnvelope("CastAfter", rec, m)
+	if rec.wire.Load() == nil && self.movesTimer(rec) {
+		panic(fmt.Errorf("banyan: CastAfter(%s): %w: the timer moves with the state, so call banyan.RegisterCast",
+			rec.name, ErrNotRegistered))
+	}
 	return (&Timer{p: self, rec: rec, typed: func() (envelope, error) { return e, nil }}).begin(d)
 }
 

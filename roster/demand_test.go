@@ -178,7 +178,7 @@ func TestSingleton(t *testing.T) {
 			w.run(name, lobby.Spec())
 		}
 		w.check(w.leave("a@sim"))
-		pass(time.Hour)
+		pass(time.Minute)
 		if got := ask(w, "b@sim", lobby, look{}); got.Moves != 1 {
 			t.Errorf("after joins and a drain it has %+v", got)
 		}

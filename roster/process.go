@@ -51,7 +51,7 @@ type attempt struct {
 	machine      turn.Machine[banyan.Message] // nil unless its state is a state machine; only its process uses it
 	machineMoves bool                         // it is part of the state that moves
 
-	isConstructorsTimer func(banyan.Leftover) bool // set after the constructor
+	timerMoves func(banyan.Leftover) bool // set after the constructor, if its state moves
 
 	// For a key that can be idle.
 	used       atomic.Int64 // a time.Duration since began
@@ -96,7 +96,12 @@ func (t *attempt) constructed(self *banyan.Self) error {
 		return t.stateErr
 	}
 	t.touch()
-	t.isConstructorsTimer = hooks.HasTimerFor(self)
+	if t.state != nil {
+		t.timerMoves = hooks.MoveTimers(self)
+	}
+	if t.machineMoves {
+		t.machine.MoveTimeouts()
+	}
 	if t.decided.CompareAndSwap(false, true) { // otherwise it is about to exit, and would lose the casts
 		t.inheritTimers(self)
 		t.inherit(self)

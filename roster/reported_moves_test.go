@@ -138,6 +138,7 @@ func (countNotes) Call(g *guest, _ *banyan.Self) (int, error) { return g.Notes, 
 func (*guest) Info(*banyan.Self, any) error { return nil }
 
 func init() {
+	banyan.RegisterCast[closeGate]("%close_gate")
 	banyan.RegisterCast[note]("%note")
 	banyan.RegisterCall[countNotes]("%count_notes")
 	banyan.RegisterCast[parcel]("%parcel")

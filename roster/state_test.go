@@ -475,3 +475,44 @@ func TestSubscriberThatHasMovedGetsAGap(t *testing.T) {
 		}
 	})
 }
+
+// These set a timer whose message is not registered.
+type (
+	setLocalTimer   struct{}
+	setLocalTimeout struct{}
+	localTimer      struct{}
+)
+
+func (localTimer) Cast(*lock, *banyan.Self) error { return nil }
+
+func (setLocalTimer) Cast(_ *lock, self *banyan.Self) error {
+	banyan.CastAfter(self, time.Hour, localTimer{})
+	return nil
+}
+
+func (setLocalTimeout) Cast(l *lock, _ *banyan.Self) error {
+	statem.StateTimeout(l, time.Hour, localTimer{})
+	return nil
+}
+
+func TestTimerThatCouldNotMoveIsRefused(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		locks := roster.OnDemand("locks", func(_ context.Context, self *banyan.Self, key string) (*lock, error) {
+			if key == "loop" {
+				banyan.CastAfter(self, time.Hour, localTimer{})
+			}
+			return &lock{Machine: statem.In("locked")}, nil
+		}, time.Hour)
+		w.run("a@sim", locks.Spec())
+		w.check(banyan.Cast(w.on("a@sim"), locks.Of("loop"), setLocalTimer{}))
+		pass(time.Second)
+		if lines := w.warnings(); len(lines) > 0 {
+			t.Errorf("a timer that the constructor sets too is refused: %q", lines)
+		}
+		w.check(banyan.Cast(w.on("a@sim"), locks.Of("timer"), setLocalTimer{}))
+		w.check(banyan.Cast(w.on("a@sim"), locks.Of("timeout"), setLocalTimeout{}))
+		pass(time.Second)
+		w.expectWarning("the timer moves with the state, so call banyan.RegisterCast")
+		w.expectWarning("it moves with the state, so call banyan.RegisterCast")
+	})
+}

@@ -23,7 +23,7 @@ type packedTimer struct {
 
 // leaveTimer adds a pending timer, or the queued cast of one, to the state.
 func (t *attempt) leaveTimer(l banyan.Leftover) {
-	if t.state == nil || t.isConstructorsTimer(l) {
+	if t.timerMoves == nil || !t.timerMoves(l) {
 		return
 	}
 	cast, err := leftover.Encode(l)

@@ -27,7 +27,8 @@ type engine[St comparable] struct {
 	phase phase
 	fault error // a misplaced action, which fails the step
 
-	continues bool // it takes over the state of another machine, which has entered that
+	timeoutsMove bool // to another node, with the state
+	continues    bool // it takes over the state of another machine, which has entered that
 
 	limits  banyan.Limits // of the postponed events
 	bytes   int64         // of the postponed events
@@ -191,6 +192,9 @@ func (e *engine[St]) discard() {
 // settle applies the actions of a step, in a machine that is not saved.
 func (e *engine[St]) settle() error {
 	changed, err := e.move()
+	if err == nil && e.timeoutsMove {
+		err = e.checkTimeouts()
+	}
 	if err != nil || e.self.Ending() {
 		return err
 	}

@@ -4,6 +4,7 @@ package statem
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +13,24 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/turn"
 )
+
+// MoveTimeouts implements turn.Machine.
+func (e *engine[St]) MoveTimeouts() { e.timeoutsMove = true }
+
+// checkTimeouts returns an error if a step has set a timeout that could not move.
+func (e *engine[St]) checkTimeouts() error {
+	for _, o := range e.said.orders {
+		if o.op == cancelTimer {
+			continue
+		}
+		cast, _ := hooks.LeftoverOf(o.event) // it is always a cast
+		if name, _ := cast.Name(); name == "" {
+			return fmt.Errorf("statem: timeout %v: %w: it moves with the state, so call banyan.RegisterCast",
+				o.event, banyan.ErrNotRegistered)
+		}
+	}
+	return nil
+}
 
 // Timeouts implements turn.Machine.
 func (e *engine[St]) Timeouts() (list []turn.Timeout[banyan.Message]) {

@@ -26,9 +26,12 @@ type Machine[M any] interface {
 	// Waiting returns the events that it has taken from the mailbox, and has yet to handle, in order.
 	Waiting() (postponed, released []M)
 
-	// Timeouts returns those that are running, in a machine without a host.
+	// MoveTimeouts is called after the constructor of a machine without a host, if its timeouts will go to another
+	// node. One whose message is not registered then fails its step.
+	MoveTimeouts()
+	// Timeouts returns those that are running.
 	Timeouts() []Timeout[M]
-	// Continue is called after the constructor of such a machine, if that has the state of another. The timeouts replace
+	// Continue is called after MoveTimeouts, if the machine has the state of another. The timeouts replace
 	// the actions of the constructor, and the state is not entered again.
 	Continue(timeouts []Timeout[M])
 }
