@@ -21,7 +21,7 @@
 //
 // A message that was certainly not delivered is retried on each other target once, within the call's deadline. A
 // message with an unknown outcome is retried only if it is banyan.Idempotent. Such calls can also be hedged; see
-// [Hedge].
+// [Hedge]. A cast to a key of a pool is not retried if that would break its order; see [Router.Key].
 //
 // # Pools
 //

@@ -15,7 +15,8 @@ import (
 // those that are about to move. Explain and OnChange tell. This is no promise that one target alone handles a key: package place keeps that.
 //
 // Over the [Workers] of a pool, a key belongs to a slot, and follows its worker to another node. Casts then ignore
-// Bound, so those of one sender and key are handled in order, unless the worker crashes, is lost or has a full mailbox.
+// Bound, so those of one sender and key are handled in order, unless the worker crashes or is lost. If it is full or is
+// stopping without a successor, the cast fails, and does not go to another worker.
 func (r *Router[S]) Key(key string) banyan.Via[S] { return keyed[S]{r, balance.Hash(key)} }
 
 type keyed[S any] struct {

@@ -30,6 +30,7 @@ type directory struct {
 	mu        sync.Mutex
 	host      banyan.PID
 	bySlot    []banyan.PID // nil until a coordinator has sent them; zero where none runs
+	closing   map[int]bool // empty slots whose worker has no successor, and is handling its backlog
 	withdrawn map[banyan.PID]withdrawal
 	inUse     []*view // outdated ones that may have casts in flight
 }
@@ -42,6 +43,7 @@ type withdrawal struct {
 // view is the workers of a pool at one time.
 type view struct {
 	bySlot    []banyan.PID
+	closing   map[int]bool
 	withdrawn map[banyan.PID]withdrawal
 
 	casts      atomic.Int32 // being sent to these workers
@@ -55,7 +57,7 @@ func directoryOf(n *banyan.Node, pool string) *directory {
 	all := &nodelocal.Shared[directories](n).byName
 	d, ok := all.Load(pool)
 	if !ok {
-		d, _ = all.LoadOrStore(pool, &directory{withdrawn: map[banyan.PID]withdrawal{}})
+		d, _ = all.LoadOrStore(pool, &directory{closing: map[int]bool{}, withdrawn: map[banyan.PID]withdrawal{}})
 	}
 	return d.(*directory)
 }
@@ -70,7 +72,7 @@ func (d *directory) current() *view {
 	if d.bySlot == nil || d.cached.Load() != nil {
 		return d.cached.Load()
 	}
-	v := &view{bySlot: slices.Clone(d.bySlot), withdrawn: maps.Clone(d.withdrawn)}
+	v := &view{bySlot: slices.Clone(d.bySlot), closing: maps.Clone(d.closing), withdrawn: maps.Clone(d.withdrawn)}
 	d.cached.Store(v)
 	return v
 }
@@ -105,9 +107,10 @@ func (d *directory) set(size, first int, pids []banyan.PID) {
 	defer d.mu.Unlock()
 	if d.bySlot == nil || len(d.bySlot) != size {
 		d.bySlot = make([]banyan.PID, size)
+		clear(d.closing)
 	}
 	for i, pid := range pids {
-		d.bySlot[first+i] = d.latest(pid)
+		d.assign(first+i, pid)
 	}
 	d.changed()
 }
@@ -121,9 +124,20 @@ func (d *directory) withdraw(list []replacement) {
 		d.withdrawn[r.From] = withdrawal{r.To, time.Now()}
 	}
 	for i, pid := range d.bySlot {
-		d.bySlot[i] = d.latest(pid)
+		if !pid.IsZero() {
+			d.assign(i, pid)
+		}
 	}
 	d.changed()
+}
+
+// assign gives a slot to a worker, which may be zero, or to its successor. It is called with mu held.
+func (d *directory) assign(slot int, pid banyan.PID) {
+	d.bySlot[slot] = d.latest(pid)
+	delete(d.closing, slot)
+	if !pid.IsZero() && d.bySlot[slot].IsZero() {
+		d.closing[slot] = true
+	}
 }
 
 // latest follows the successors of a worker. It is called with mu held.

@@ -30,6 +30,8 @@ type mill struct {
 	sim  *banyantest.Sim
 	spec supervisor.Spec
 	tops map[string]supervisor.Ref
+	// mayRefuse reports whether a sender may get an error. It is nil if none may.
+	mayRefuse func(error) bool
 
 	mu       sync.Mutex
 	accepted map[parcelID]bool
@@ -104,14 +106,16 @@ func init() {
 }
 
 // runMill supervises a pool on the first of the nodes.
-func runMill(t *testing.T, seed uint64, latency time.Duration, size int, nodes []string, f func(m *mill)) {
+func runMill(
+	t *testing.T, seed uint64, latency time.Duration, size int, nodes []string, f func(m *mill), opts ...banyan.Option,
+) {
 	synctest.Test(t, func(t *testing.T) {
 		m := &mill{
 			t: t, tops: map[string]supervisor.Ref{}, accepted: map[parcelID]bool{}, handled: map[parcelID]int{},
 			last: map[string]int{}, exits: map[banyan.PID]error{},
 		}
 		m.sim = banyantest.Cluster(t, banyantest.Nodes(nodes...), banyantest.Seed(seed),
-			banyantest.Latency(latency/4, latency), banyantest.TickTime(8*time.Second))
+			banyantest.Latency(latency/4, latency), banyantest.TickTime(8*time.Second), banyantest.NodeOptions(opts...))
 		m.spec = route.Pool("mill", m.newMiller, size)
 		m.sim.Connect()
 		sleep(time.Second)
@@ -169,7 +173,9 @@ func (m *mill) router(node string) *route.Router[*miller] {
 
 func (m *mill) accept(id parcelID, err error) {
 	if err != nil {
-		m.t.Errorf("%v: %v", id, err)
+		if m.mayRefuse == nil || !m.mayRefuse(err) {
+			m.t.Errorf("%v: %v", id, err)
+		}
 		return
 	}
 	m.mu.Lock()

@@ -385,14 +385,17 @@ type hostStatus struct{}
 
 // hostReport is the reply to a hostStatus.
 type hostReport struct {
-	Coordinator      banyan.PID
-	Staying, Leaving int // workers
+	Coordinator      banyan.PID // zero unless one has attached
+	Staying, Leaving int        // workers
 	NodeLeaves       bool
 }
 
 // Call counts the workers.
 func (hostStatus) Call(h *host, _ *banyan.Self) (hostReport, error) {
-	r := hostReport{Coordinator: h.coordinator.PID, NodeLeaves: isLeaving(h.node)}
+	r := hostReport{NodeLeaves: isLeaving(h.node)}
+	if !h.isHeir { // an heir may be in Terminate itself, and waiting for the caller
+		r.Coordinator = h.coordinator.PID
+	}
 	for _, w := range h.workers {
 		if w.departure == nil {
 			r.Staying++

@@ -4,10 +4,13 @@ package route
 
 import (
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/rendezvous"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
@@ -117,15 +120,54 @@ func (r *Router[S]) followPool(v uint64) (bool, error) {
 			return false, err
 		}
 		for slot, pid := range view.bySlot {
-			r.slotHashes[pid] = balance.Hash(strconv.Itoa(slot))
+			r.slotHashes[pid] = slotHash(slot)
 		}
 	}
+	maps.DeleteFunc(r.wasFull, func(pid banyan.PID, _ bool) bool {
+		_, listed := r.slotHashes[pid]
+		return !listed
+	})
 	r.view, r.list = view, list
 	r.known, r.seen = true, v
 	r.set(nodes)
 	r.relink(nodes)
 	r.until = r.now() + r.cfg.refresh
 	return view != nil, nil
+}
+
+func slotHash(slot int) uint64 { return balance.Hash(strconv.Itoa(slot)) }
+
+// checkOrder refuses a cast with a key if its worker still has earlier ones, and cannot take this one. Another worker
+// would handle it ahead of those. It is called with mu held, on a router that has a view.
+func (r *Router[S]) checkOrder(req balance.Request[banyan.PID]) error {
+	if !req.Cast || !req.Keyed || r.cfg.balance.Near != balance.Anywhere || req.Skip == nil && len(r.view.closing) == 0 {
+		return nil
+	}
+	slot, ok := r.view.slotOf(req.Key)
+	if !ok {
+		return nil
+	}
+	if r.view.closing[slot] {
+		return fmt.Errorf("%w: the worker of the key is stopping", ErrNoTarget)
+	}
+	if pid := r.view.bySlot[slot]; r.wasFull[pid] && req.Skip != nil && req.Skip(pid) {
+		return ErrNoTarget // the sender gets the error of that try
+	}
+	return nil
+}
+
+// slotOf chooses as balance.Group.Home does, but also among the slots that are closing.
+func (v *view) slotOf(key uint64) (best int, ok bool) {
+	var most float64
+	for slot, pid := range v.bySlot {
+		if pid.IsZero() && !v.closing[slot] {
+			continue
+		}
+		if score := rendezvous.Score(key, slotHash(slot), 1); !ok || score > most {
+			best, most, ok = slot, score, true
+		}
+	}
+	return best, ok
 }
 
 // pickCounted is pick. For a cast to a pool, it also returns the view on which that has been counted.

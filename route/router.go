@@ -47,6 +47,7 @@ type Router[S any] struct {
 
 	view       *view                 // that list is made of; nil unless the pool has sent this node its workers
 	slotHashes map[banyan.PID]uint64 // of view
+	wasFull    map[banyan.PID]bool   // whether the last cast that a worker of view has refused was for lack of capacity
 
 	nextDial map[banyan.Atom]time.Duration // when relink may try a node again
 }
@@ -72,7 +73,7 @@ func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 	r := &Router[S]{
 		node: n, of: of, cfg: c, begin: time.Now(), relinks: relinks, pool: directoryBehind(n, of),
 		group: balance.New[banyan.PID](c.balance, rand.New(rand.NewPCG(c.seed, 0))),
-		refs:  map[banyan.PID]banyan.Ref[S]{},
+		refs:  map[banyan.PID]banyan.Ref[S]{}, wasFull: map[banyan.PID]bool{},
 	}
 	listRouter(r)
 	return r
@@ -176,6 +177,9 @@ func (r *Router[S]) pick(ctx context.Context, v uint64, req balance.Request[bany
 		return nil, err
 	}
 	if r.view != nil {
+		if err := r.checkOrder(req); err != nil {
+			return nil, err
+		}
 		req = r.view.avoidSuccessor(ctx, req)
 		if t := r.group.Home(r.now(), req); t != nil {
 			return t, nil

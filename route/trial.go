@@ -50,6 +50,7 @@ func (k *trial[S]) Hedge() time.Duration {
 // End learns from what became of it.
 func (k *trial[S]) End(err error, load banyan.Load) {
 	r := k.r
+	refusedByWorker := k.view != nil && err != nil
 	if k.view != nil {
 		k.view.endCast()
 		k.view = nil
@@ -64,8 +65,12 @@ func (k *trial[S]) End(err error, load banyan.Load) {
 	case k.cast:
 		o = balance.Dropped // nobody will tell
 	}
+	isFull := refusedByWorker && !lost && full(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if refusedByWorker {
+		r.wasFull[k.ref.PID()] = isFull
+	}
 	now := r.now()
 	t := k.ticket.Target()
 	took := now - k.ticket.Since()
