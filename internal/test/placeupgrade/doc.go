@@ -8,6 +8,8 @@
 // The test builds testdata/node and the banyan command twice: with this tree, and with the sources of previousRelease
 // from the git history. See needs.Commit for a clone without that commit.
 //
+// TestRosterAndPoolsInAMixedCluster does the same with testdata/boot, which has no database.
+//
 // # Change an API
 //
 // testdata/node must compile with both libraries. Declare what differs under one name in its files build_current.go and

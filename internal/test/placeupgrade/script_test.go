@@ -38,25 +38,31 @@ type build struct {
 // compile builds testdata/node of this tree, and the banyan command, with the library in tree. The name is a build tag.
 func compile(t *testing.T, name, tree string) build {
 	t.Helper()
-	// An overlay adds the program to the module that has the PostgreSQL backend, without writing to the tree.
-	module := filepath.Join(tree, "contrib", "postgres")
-	files, err := filepath.Glob("testdata/node/*.go")
-	harness.Check(t, err)
-	added := map[string]string{}
-	for _, file := range files {
-		source, err := filepath.Abs(file)
-		harness.Check(t, err)
-		added[filepath.Join(module, "upgradenode", filepath.Base(file))] = source
-	}
-	text, err := json.Marshal(map[string]any{"Replace": added})
-	harness.Check(t, err)
-	overlay := filepath.Join(t.TempDir(), "overlay.json")
-	harness.Check(t, os.WriteFile(overlay, text, 0o600))
+	module := filepath.Join(tree, "contrib", "postgres") // it has the PostgreSQL backend
+	overlay := addProgram(t, "testdata/node", filepath.Join(module, "upgradenode"))
 	return build{
 		name:    name,
 		node:    harness.Build(t, module, "-buildvcs=false", "-overlay", overlay, "-tags=postgres,"+name, "./upgradenode"),
 		command: harness.Build(t, tree, "-buildvcs=false", "./cmd/banyan"),
 	}
+}
+
+// addProgram returns an overlay that adds the program in dir to a tree, as the directory to, without writing there.
+func addProgram(t *testing.T, dir, to string) string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*.go"))
+	harness.Check(t, err)
+	added := map[string]string{}
+	for _, file := range files {
+		source, err := filepath.Abs(file)
+		harness.Check(t, err)
+		added[filepath.Join(to, filepath.Base(file))] = source
+	}
+	text, err := json.Marshal(map[string]any{"Replace": added})
+	harness.Check(t, err)
+	overlay := filepath.Join(t.TempDir(), "overlay.json")
+	harness.Check(t, os.WriteFile(overlay, text, 0o600))
+	return overlay
 }
 
 // newScript returns a script whose nodes have the further environment variables env.
