@@ -16,7 +16,9 @@ var bugs = inject.Switched{
 	"stop before the fence": {
 		File:    "route/poolhandover.go",
 		Correct: "h.dir.withdraw(list)",
-		Broken:  "h.dir.withdraw(list)\nfor _, w := range workers { w.departure.fenced = BUG }\nif BUG { h.continueDepartures() }",
+		Broken: `h.dir.withdraw(list)
+			for _, w := range workers { w.departure.fenced = BUG }
+			if BUG { h.continueDepartures() }`,
 	},
 	"serve ahead of the predecessor's casts": {
 		File:    "route/poolserver.go",

@@ -140,7 +140,10 @@ func slotHash(slot int) uint64 { return balance.Hash(strconv.Itoa(slot)) }
 // checkOrder refuses a cast with a key if its worker still has earlier ones, and cannot take this one. Another worker
 // would handle it ahead of those. It is called with mu held, on a router that has a view.
 func (r *Router[S]) checkOrder(req balance.Request[banyan.PID]) error {
-	if !req.Cast || !req.Keyed || r.cfg.balance.Near != balance.Anywhere || req.Skip == nil && len(r.view.closing) == 0 {
+	if !req.Cast || !req.Keyed || r.cfg.balance.Near != balance.Anywhere {
+		return nil
+	}
+	if req.Skip == nil && len(r.view.closing) == 0 { // a first try, and no worker is stopping
 		return nil
 	}
 	slot, ok := r.view.slotOf(req.Key)

@@ -27,7 +27,7 @@ const (
 
 // TestRosterAndPoolsInAMixedCluster rolls testdata/boot from the previous release to this tree and back, under calls
 // and casts. After each stop and start, every node must reach every key and pool, and each key must have one process.
-// No cast may be handled twice, and none between two current nodes may be lost.
+// No call may fail, no cast may be handled twice, and none between two current nodes may be lost.
 func TestRosterAndPoolsInAMixedCluster(t *testing.T) {
 	needs.Time(t)
 	root, err := harness.ModuleRoot()
@@ -94,9 +94,9 @@ func (c *bootCluster) start(name, build string, flags ...string) {
 	c.t.Helper()
 	c.t.Logf("start %s with the %s build", name, build)
 	n := &bootNode{build: build, answers: map[string]int{}, servers: map[string]int{}}
-	command := harness.Cmd(c.programs[build], append(flags, "-node", name, "-cluster", "mixed", "-build", build,
-		"-keys", fmt.Sprint(rosterKeys), "-epmd", fmt.Sprint(c.epmdPort), "-cookie-file", filepath.Join(c.Dir, "cookie"),
-	)...).WithEnv("XDG_CACHE_HOME=" + c.Dir)
+	flags = append(flags, "-node", name, "-cluster", "mixed", "-build", build, "-keys", fmt.Sprint(rosterKeys),
+		"-epmd", fmt.Sprint(c.epmdPort), "-cookie-file", filepath.Join(c.Dir, "cookie"))
+	command := harness.Cmd(c.programs[build], flags...).WithEnv("XDG_CACHE_HOME=" + c.Dir)
 	command.Name, command.Unset = name, []string{"BANYAN_"}
 	command.Consume = func(line string) bool { return c.record(n, line) }
 	var err error
@@ -128,6 +128,10 @@ func (c *bootCluster) record(n *bootNode, line string) bool {
 		n.servers[subject]--
 	case "answered":
 		n.answers[subject]++
+	case "failed":
+		if !strings.HasPrefix(subject, "single:") { // the previous release stops that pool with its node
+			c.t.Errorf("a call from the %s build has failed: %s", n.build, subject)
+		}
 	case "handled":
 		c.handled[subject]++
 	case "worker":
