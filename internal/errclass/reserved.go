@@ -50,6 +50,7 @@ var reserved = []string{
 	"end the program that hangs",
 	"erlterm: not a term",
 	"files cannot be locked here",
+	"flow control window is full",
 	"found",
 	"found a duplicate key, expected each key at most once",
 	"handshake: closed by the peer",
