@@ -2,7 +2,10 @@
 
 package banyan
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
 // runs Terminate, and is then parked: its mailbox still accepts messages, until all senders know that it leaves.
@@ -149,26 +152,31 @@ func (internals) IsDirect(l Leftover) bool { return l.gen == directCast }
 func (internals) IsOwn(l Leftover) bool { return l.gen == ownCast }
 
 // MoveTimers says that the timers of CastAfter will go to a successor, so that their messages must be registered. The
-// types of the present timers are exempt, because the successor's constructor sets them again. The result reports
-// whether a leftover of a timer moves. Call it at the end of the constructor.
+// types that the constructor has used are exempt, because the successor's uses them again. The result reports whether
+// a leftover of a timer moves. Call it at the end of the constructor.
 func (internals) MoveTimers(p *Self) (moves func(Leftover) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	exempt := map[*record]bool{}
+	var exempt []*record
 	if !p.dead.Load() {
-		r := p.related()
-		for t := range r.timers {
-			exempt[t.rec] = true
-		}
-		r.timerMoves = func(rec *record) bool { return !exempt[rec] }
+		p.related().movesTimers = true
+		exempt = p.ext.startTimers
 	}
-	return func(l Leftover) bool { return !exempt[l.rec] }
+	return func(l Leftover) bool { return !slices.Contains(exempt, l.rec) }
+}
+
+func (p *Self) noteStartTimer(rec *record) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.dead.Load() && !slices.Contains(p.related().startTimers, rec) {
+		p.ext.startTimers = append(p.ext.startTimers, rec)
+	}
 }
 
 func (p *Self) movesTimer(rec *record) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ext != nil && p.ext.timerMoves != nil && p.ext.timerMoves(rec)
+	return p.ext != nil && p.ext.movesTimers && !slices.Contains(p.ext.startTimers, rec)
 }
 
 // DueOf returns when a timer fires, or has fired.

@@ -193,7 +193,7 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 	}
 	waiting := len(list)
 	for t := range r.timers {
-		if !timers || t.typed == nil || t.every != 0 || t.isHeld() || !t.stop() {
+		if !timers || t.typed == nil || t.every != 0 || t.isHeld() || !t.stopUnsent() {
 			continue
 		}
 		if e, err := t.typed(); err == nil {

@@ -34,9 +34,10 @@ type relations struct {
 	leave        func([]Leftover)  // see Leftovers
 	idleStop     *idleStop
 	departure    *departure
-	timerMoves   func(*record) bool // see MoveTimers; nil if none does
-	last         string             // type of the message in which the process asked to stop
-	showState    func() string      // of a state machine
+	startTimers  []*record     // the types for which the constructor has called CastAfter
+	movesTimers  bool          // see MoveTimers
+	last         string        // type of the message in which the process asked to stop
+	showState    func() string // of a state machine
 	life         *lifeContext
 	turn         *turnContext
 	scope        context.Context // the values of the running handler, or nil

@@ -28,6 +28,7 @@ type Timer struct {
 	t       *time.Timer
 	due     int64 // on the node's clock
 	stopped bool
+	fired   bool // its time has come, although its message may not be queued yet
 	timerHold
 }
 
@@ -51,7 +52,9 @@ func CastAfter[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 
 func castAfter(self *Self, d time.Duration, rec *record, m parcel) *Timer {
 	e := self.timerEnvelope("CastAfter", rec, m)
-	if rec.wire.Load() == nil && self.movesTimer(rec) {
+	if self.starting.Load() != nil {
+		self.noteStartTimer(rec)
+	} else if rec.wire.Load() == nil && self.movesTimer(rec) {
 		panic(fmt.Errorf("banyan: CastAfter(%s): %w: the timer moves with the state, so call banyan.RegisterCast",
 			rec.name, ErrNotRegistered))
 	}
@@ -100,7 +103,30 @@ func (p *Self) timerEnvelope(op string, rec *record, m parcel) envelope {
 	return e
 }
 
-// cast sends the note of CastAfter, or of CastEvery.
+// castOnce moves the cast of CastAfter from the process's timers to its mailbox in one step, so that a process that
+// exits leaves it exactly once.
+func (t *Timer) castOnce() {
+	p := t.p
+	e, _ := t.typed()            // it was copied when the timer was set
+	e.gen, e.size = timerCast, 0 // it is not charged to the mailbox
+	p.mu.Lock()
+	if p.dead.Load() {
+		p.mu.Unlock()
+		return
+	}
+	delete(p.related().timers, t)
+	p.informEnvelope(e)
+}
+
+// stopUnsent stops a timer that its process still had at its exit. It reports whether the cast is still to be sent.
+func (t *Timer) stopUnsent() bool {
+	pending := t.stop()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return pending || t.fired
+}
+
+// cast sends the note of CastEvery.
 func (t *Timer) cast() {
 	p := t.p
 	e, err := t.typed()
@@ -171,16 +197,19 @@ func (t *Timer) fire() {
 		t.mu.Unlock()
 		return
 	}
-	t.stopped = t.every == 0
+	t.stopped, t.fired = t.every == 0, true
 	t.mu.Unlock()
 	pausepoint.Here("timer: fires, message not yet queued")
 	p := t.p
-	if t.every == 0 {
-		t.forget()
-	}
-	if t.typed != nil {
+	switch {
+	case t.typed != nil && t.every == 0:
+		t.castOnce()
+		return
+	case t.typed != nil:
 		t.cast()
 		return
+	case t.every == 0:
+		t.forget()
 	}
 	p.mu.Lock()
 	if p.dead.Load() {

@@ -34,10 +34,10 @@ func (t *attempt) postponedEvents() []banyan.Message {
 	return slices.Concat(t.machine.Waiting())
 }
 
-// postponedCasts returns the casts of postponedEvents, except those of timers.
+// postponedCasts returns the casts of postponedEvents. Those of timers and timeouts count only if they can move.
 func (t *attempt) postponedCasts() (casts []banyan.Leftover) {
 	for _, event := range t.postponedEvents() {
-		if cast, ok := hooks.LeftoverOf(event); ok && !hooks.FromTimer(cast) {
+		if cast, ok := hooks.LeftoverOf(event); ok && (!hooks.FromTimer(cast) || t.machineMoves && t.timerMoves(cast)) {
 			casts = append(casts, cast)
 		}
 	}
@@ -67,8 +67,7 @@ func (t *attempt) leaveQueued(leftovers []banyan.Leftover) {
 		switch {
 		case hooks.FromTimer(l):
 			t.leaveTimer(l)
-		case hooks.IsDirect(l), hooks.IsOwn(l) && t.state == nil:
-		default:
+		case !leftover.OfState(l), hooks.IsOwn(l) && t.state != nil:
 			casts = append(casts, l)
 		}
 	}

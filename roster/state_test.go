@@ -94,6 +94,12 @@ func (lookV2) Call(r *roomV2, _ *banyan.Self) (roomV2, error) { return *r, nil }
 
 func init() {
 	banyan.RegisterCast[move]("%move")
+	banyan.RegisterCast[poll]("%poll")
+	banyan.RegisterCast[openOrder]("%open_order")
+	banyan.RegisterCast[payOrder]("%pay_order")
+	banyan.RegisterCast[expireOrder]("%expire_order")
+	banyan.RegisterCast[remindOrder]("%remind_order")
+	banyan.RegisterCall[viewOrder]("%view_order")
 	banyan.RegisterCast[moveLater]("%move_later")
 	banyan.RegisterCast[line]("%line")
 	banyan.RegisterCall[countGaps]("%count_gaps")
@@ -399,6 +405,111 @@ func TestBuildWhoseStateDoesNotFitIsRefused(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
+		}
+	})
+}
+
+func TestRollbackOfAWiderFieldStarts(t *testing.T) {
+	type narrow struct{ Moves int32 }
+	type wide struct{ Moves int64 }
+	simulate(t, 1, nil, func(w *world) {
+		earlier, later := roster.Singleton("rooms", zero[narrow]), roster.Singleton("rooms", zero[wide])
+		w.run("a@sim", earlier.Spec())
+		w.run("b@sim", later.Spec())
+		w.run("c@sim", earlier.Spec())
+		_, err := earlier.Resolve(w.on("c@sim"))
+		w.check(err)
+	})
+}
+
+// poll is a loop that the constructor starts.
+type poll struct{}
+
+func (poll) Cast(r *room, self *banyan.Self) error {
+	r.Moves++
+	banyan.CastAfter(self, time.Second, poll{})
+	return nil
+}
+
+func TestMoveAddsNoLoopOfAConstructorsTimer(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		poller := roster.Singleton("poller", func(ctx context.Context, self *banyan.Self) (*room, error) {
+			banyan.CastAfter(self, 0, poll{})
+			pass(10 * time.Millisecond) // the timer fires meanwhile
+			return newRoom(ctx, self, "")
+		})
+		w.run("a@sim", poller.Spec())
+		w.run("b@sim", poller.Spec())
+		w.check(w.leave("a@sim"))
+		before := ask(w, "b@sim", poller, look{}).Moves
+		pass(20 * time.Second)
+		if polls := ask(w, "b@sim", poller, look{}).Moves - before; polls < 19 || polls > 21 {
+			t.Errorf("got %d polls in 20 intervals", polls)
+		}
+	})
+}
+
+// order is paid, or expires. It postpones a reminder while it is open.
+type order struct {
+	statem.Machine[string]
+	Reminded bool
+}
+
+type (
+	openOrder   struct{}
+	payOrder    struct{ Takes time.Duration }
+	expireOrder struct{}
+	remindOrder struct{}
+	viewOrder   struct{}
+)
+
+func (openOrder) Cast(o *order, self *banyan.Self) error {
+	o.Next("open")
+	statem.StateTimeout(o, 10*time.Second, expireOrder{})
+	banyan.CastAfter(self, 0, remindOrder{})
+	return nil
+}
+
+func (m payOrder) Cast(o *order, _ *banyan.Self) error {
+	pass(m.Takes)
+	if m.Takes == 0 && o.State() == "open" {
+		o.Next("paid")
+	}
+	return nil
+}
+
+func (expireOrder) Cast(o *order, _ *banyan.Self) error {
+	o.Next("expired")
+	return nil
+}
+
+func (remindOrder) Cast(o *order, _ *banyan.Self) error {
+	if o.State() == "open" {
+		return o.Postpone()
+	}
+	o.Reminded = true
+	return nil
+}
+
+func (viewOrder) Call(o *order, _ *banyan.Self) (string, error) {
+	return fmt.Sprint(o.State(), " ", o.Reminded), nil
+}
+
+// A payment is queued ahead of the timeout, which is overdue when the key moves.
+func TestMachineKeepsTheOrderOfItsEventsInAMove(t *testing.T) {
+	simulate(t, 1, nil, func(w *world) {
+		orders := roster.OnDemand("orders", func(context.Context, *banyan.Self, string) (*order, error) {
+			return &order{Machine: statem.In("new")}, nil
+		}, time.Hour, supervisor.Shutdown(time.Minute))
+		w.run("a@sim", orders.Spec())
+		w.check(banyan.Cast(w.on("a@sim"), orders.Of("k"), openOrder{}))
+		pass(time.Second)
+		w.check(banyan.Cast(w.on("a@sim"), orders.Of("k"), payOrder{Takes: 12 * time.Second}))
+		w.check(banyan.Cast(w.on("a@sim"), orders.Of("k"), payOrder{}))
+		w.run("b@sim", orders.Spec())
+		w.check(w.leave("a@sim"))
+		if got := ask(w, "b@sim", orders.Of("k"), viewOrder{}); got != "paid true" {
+			t.Errorf("got %q, want it paid and reminded", got)
 		}
 	})
 }

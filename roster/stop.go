@@ -159,7 +159,7 @@ func (c courier) Accepts(casts []banyan.Leftover) bool {
 	if c.expires {
 		return len(casts) == 0 && len(c.postponedCasts()) == 0 && c.isIdle(time.Now())
 	}
-	if c.state == nil && slices.ContainsFunc(casts, hooks.IsOwn) { // they belong to the state that stays behind
+	if c.state == nil && slices.ContainsFunc(casts, leftover.OfState) { // they belong to the state that stays behind
 		return false
 	}
 	_, err := leftover.Pack(casts)

@@ -63,13 +63,16 @@ func (t *attempt) inheritTimers(self *banyan.Self) {
 	var failure error
 	for _, timer := range t.inherited.state.Timers {
 		l, err := timer.Cast.Decode(self.Node(), leftover.For(self))
-		if err != nil {
+		switch {
+		case err != nil:
 			failure = fmt.Errorf("%s: %w", timer.Cast.Name, err)
-		} else if timer.Timeout == "" {
+		case timer.Timeout != "":
+			if event, ok := hooks.MessageOf(self, l); ok {
+				timeouts = append(timeouts, turn.Timeout[banyan.Message]{Name: timer.Timeout, Left: timer.Left, Event: event})
+			}
+		case t.timerMoves(l): // otherwise this build's constructor has set it
 			l.Due = time.Now().Add(timer.Left)
 			casts = append(casts, l)
-		} else if event, ok := hooks.MessageOf(self, l); ok {
-			timeouts = append(timeouts, turn.Timeout[banyan.Message]{Name: timer.Timeout, Left: timer.Left, Event: event})
 		}
 	}
 	if failure != nil {

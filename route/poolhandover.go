@@ -232,6 +232,9 @@ func (c courier) Accepts(casts []banyan.Leftover) bool {
 	if hooks.Owed(c.w.self) > 0 && !c.abandons {
 		return false
 	}
+	if slices.ContainsFunc(casts, leftover.OfState) {
+		return false
+	}
 	_, err := leftover.Pack(casts)
 	return err == nil
 }
@@ -243,7 +246,7 @@ func (c courier) Terminating() { c.h.report(c.w, handover.Terminates) }
 func (courier) Park() {}
 
 func (c courier) Take(leftovers []banyan.Leftover) {
-	casts, err := leftover.Pack(leftovers)
+	casts, err := leftover.Pack(slices.DeleteFunc(leftovers, leftover.OfState))
 	if err != nil {
 		logqueue.Of(c.h.node).Error("casts lost: they cannot be sent to another node", "pool", c.h.pool, "error", err)
 	}

@@ -52,7 +52,8 @@ func (e *engine[St]) Continue(timeouts []turn.Timeout[banyan.Message]) {
 	e.continues = true
 	e.said.reset()
 	for _, t := range timeouts {
-		e.said.orders = append(e.said.orders, order[banyan.Message]{key: parseTimerKey(t.Name), after: t.Left, event: t.Event})
+		after := max(t.Left, 1) // one without a time would precede the inherited casts
+		e.said.orders = append(e.said.orders, order[banyan.Message]{key: parseTimerKey(t.Name), after: after, event: t.Event})
 	}
 }
 

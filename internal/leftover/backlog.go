@@ -13,12 +13,15 @@ const maxSize = 16 << 20 // a larger cast is handled by the old process
 // Size returns the number of bytes.
 func (c Cast) Size() int { return len(c.Name) + len(c.Data) + len(c.Exact) + len(c.Carried) }
 
-// Pack encodes as many casts as it can. It omits those of timers, which belong to the old state.
+// OfState reports whether a cast belongs to the state or the goroutines of the process that leaves it: it comes from
+// a timer, or from its own node by its Ref. A successor with a new state must not get it.
+func OfState(l banyan.Leftover) bool {
+	return hooks.FromTimer(l) || hooks.IsOwn(l) || hooks.IsDirect(l)
+}
+
+// Pack encodes as many casts as it can.
 func Pack(leftovers []banyan.Leftover) (casts []Cast, failure error) {
 	for _, l := range leftovers {
-		if hooks.FromTimer(l) {
-			continue
-		}
 		c, err := Encode(l)
 		if err == nil && c.Size() > maxSize {
 			err = fmt.Errorf("it has %d bytes, and the limit is %d", c.Size(), maxSize)
