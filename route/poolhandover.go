@@ -3,6 +3,7 @@
 package route
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -159,7 +160,7 @@ func (h *host) continueDeparture(w *worker) {
 			}
 			return
 		case handover.Depart:
-			hooks.Depart(w.self, d.reason, courier{h, w, facts.Owed > 0})
+			hooks.Depart(w.self, d.reason, courier{h, w, facts.Owed > 0 || h.hurries()})
 		case handover.Mark:
 			hooks.Do(w.self, func() { h.report(w, handover.Drained) })
 		case handover.Stop:
@@ -187,6 +188,9 @@ func (h *host) facts(w *worker) handover.Facts {
 		Owed:    hooks.Owed(w.self),
 		Handled: info.Turns,
 	}
+	if h.hurries() {
+		f.Owed = 0
+	}
 	// A worker that owes replies can give them next to its successor, so it stops early only if its node must.
 	if d.heir.IsZero() || d.drained.Load() || h.stopping || f.Owed > 0 && !f.Urgent {
 		f.Goal = handover.Retire
@@ -208,6 +212,16 @@ func (h *host) facts(w *worker) handover.Facts {
 		f.Shutdown = max(patience, stuckAfter)
 	}
 	return f
+}
+
+// hurries reports whether deferred replies have had their share of the time of Node.Stop, which is a quarter. The rest
+// is for queued casts and Terminate.
+func (h *host) hurries() bool {
+	deadline, stopping := hooks.StopDeadline(h.node)
+	if stopping && h.hurryAt.IsZero() {
+		h.hurryAt = time.Now().Add(time.Until(deadline) / 4)
+	}
+	return stopping && !time.Now().Before(h.hurryAt)
 }
 
 // report and wake run in the worker's process.
@@ -350,8 +364,19 @@ func (h *host) queueTakeOver(w *worker, from banyan.PID) {
 		fetchBacklog(w.self, h.pool, from)
 		hooks.Do(h.self, func() {
 			w.awaits--
+			h.confirmTakeOver(tookOver{from, w.self.PID()})
 			h.continueDeparture(w)
 		})
+	})
+}
+
+// confirmTakeOver persists, because the other host keeps the casts until then, or until the heir or its node is lost.
+func (h *host) confirmTakeOver(m tookOver) {
+	h.self.Go(func(ctx context.Context) error {
+		_ = sendWhileFull(ctx, forever, func() error {
+			return banyan.Cast(banyan.NoWait(ctx), hostAt(h.pool, m.From.Node), m)
+		})
+		return nil
 	})
 }
 
@@ -361,7 +386,9 @@ func fetchBacklog(self *banyan.Self, pool string, from banyan.PID) {
 	holder := hostAt(pool, from.Node)
 	var casts []leftover.Cast
 	for more := true; more; {
-		part, err := banyan.Call(self, holder, takeOver{from, self.PID(), len(casts)}, banyan.Timeout(forever))
+		part, err := callWhileFull(self, func() (backlogPart, error) {
+			return banyan.Call(self, holder, takeOver{from, self.PID(), len(casts)}, banyan.Timeout(forever))
+		})
 		if err != nil {
 			if !self.Ending() {
 				log.Warn("worker continues without its predecessor's casts", "pool", pool, "error", err.Error())
@@ -371,7 +398,6 @@ func fetchBacklog(self *banyan.Self, pool string, from banyan.PID) {
 		}
 		casts, more = append(casts, part.Casts...), part.More
 	}
-	_ = banyan.Cast(self, holder, tookOver{from, self.PID()}) // if it is lost, so is the connection
 	leftovers, err := leftover.Unpack(self, casts)
 	if err != nil {
 		log.Error("casts lost: this build cannot decode them", "pool", pool, "messages", len(casts)-len(leftovers),

@@ -11,6 +11,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +33,8 @@ type mill struct {
 	tops map[string]supervisor.Ref
 	// mayRefuse reports whether a sender may get an error. It is nil if none may.
 	mayRefuse func(error) bool
+	// onStart is part of the constructor, if it is set.
+	onStart atomic.Pointer[func(context.Context, *banyan.Self) error]
 
 	mu       sync.Mutex
 	accepted map[parcelID]bool
@@ -124,7 +127,12 @@ func runMill(
 	})
 }
 
-func (m *mill) newMiller(_ context.Context, self *banyan.Self) (*miller, error) {
+func (m *mill) newMiller(ctx context.Context, self *banyan.Self) (*miller, error) {
+	if f := m.onStart.Load(); f != nil {
+		if err := (*f)(ctx, self); err != nil {
+			return nil, err
+		}
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.exits[self.PID()] = nil

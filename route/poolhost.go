@@ -77,11 +77,13 @@ type host struct {
 	orphaned    bool             // it has lost a coordinator, and has no other yet
 	lonelyTicks int              // since it had a coordinator
 	standIn     banyan.PID       // zero unless one runs on this node
+	deposed     []banyan.PID     // earlier coordinators that have yet to be told
 
 	workers  map[banyan.PID]*worker // one that has exited stays until its casts have been fetched
 	polling  bool                   // a pollDepartures is on its way
 	stopping bool                   // it exits after its last worker
 	stops    []banyan.Later[bool]   // calls that wait for that exit
+	hurryAt  time.Time              // from then on no worker waits for its deferred replies; zero until Node.Stop
 }
 
 // worker is a process of the pool on this node.
@@ -90,6 +92,7 @@ type worker struct {
 	self      *banyan.Self
 	awaits    int        // predecessors whose casts it is waiting for; it handles no message meanwhile
 	departure *departure // nil while it stays
+	reported  bool       // a coordinator has been sent a workerStarted
 }
 
 // workerInfo describes a worker to a coordinator.
@@ -145,6 +148,10 @@ func (h *host) Info(_ *banyan.Self, m any) error {
 func (h *host) tick() {
 	h.offerCasts()
 	if !h.coordinator.PID.IsZero() {
+		h.tellDeposed()
+		for _, w := range h.workers {
+			h.reportWorker(w)
+		}
 		return
 	}
 	h.lonelyTicks++
@@ -190,9 +197,10 @@ func (m attach) Call(h *host, self *banyan.Self) (attachment, error) {
 		if !m.Claim.outranks(old) {
 			return attachment{Coordinator: old.PID}, nil
 		}
-		castPool(self, old.PID, deposed{m.Claim.PID})
+		h.deposed = append(h.deposed, old.PID)
 	}
 	h.follow(m.Claim)
+	h.tellDeposed()
 	h.resume()
 	if !m.Claim.StandIn {
 		h.dir.stopped.Store(false)
@@ -205,6 +213,13 @@ func (m attach) Call(h *host, self *banyan.Self) (attachment, error) {
 	}
 	a.Others = h.otherNodes()
 	return a, nil
+}
+
+// tellDeposed keeps those that are full. One that is not connected has lost its monitor of this host.
+func (h *host) tellDeposed() {
+	h.deposed = slices.DeleteFunc(h.deposed, func(pid banyan.PID) bool {
+		return pid == h.coordinator.PID || !full(castPool(h.self, pid, deposed{h.coordinator.PID}))
+	})
 }
 
 func (h *host) otherNodes() []banyan.Atom {
@@ -242,7 +257,9 @@ func (h *host) coordinatorDown(reason error) {
 	// It was killed. Its workers share its fate, unless that is because its node is stopping.
 	h.orphaned = false
 	h.self.Go(func(ctx context.Context) error {
-		status, err := callHost[hostReport](ctx, h.pool, old.PID.Node, hostStatus{})
+		status, err := callWhileFull(ctx, func() (hostReport, error) {
+			return callHost[hostReport](ctx, h.pool, old.PID.Node, hostStatus{})
+		})
 		hooks.Do(h.self, func() {
 			switch {
 			case !h.coordinator.PID.IsZero(): // its supervisor has restarted it
@@ -278,11 +295,13 @@ func (m resign) Cast(h *host, _ *banyan.Self) error {
 }
 
 // config returns the declaration of the pool, or nil if this program has none.
-func (h *host) config() *poolConfig {
-	if own := h.dir.own.Load(); own != nil {
+func (h *host) config() *poolConfig { return configOf(h.node, h.pool) }
+
+func configOf(n *banyan.Node, pool string) *poolConfig {
+	if own := directoryOf(n, pool).own.Load(); own != nil {
 		return own
 	}
-	if c := constructorOf(h.pool); c != nil {
+	if c := constructorOf(pool); c != nil {
 		return c.config.Load()
 	}
 	return nil
@@ -375,9 +394,18 @@ func (h *host) started(w *worker, pid banyan.PID) {
 		h.stop()
 		return
 	}
-	// The coordinator that asked may have given up, or been replaced. This precedes the reply, and so the
-	// worker's Down.
-	castPool(h.self, h.coordinator.PID, workerStarted{w.workerInfo})
+	h.reportWorker(w)
+}
+
+// reportWorker tells the coordinator of a new worker, because the one that asked may have given up, or been replaced.
+// The first try precedes the reply, and so the worker's Down.
+func (h *host) reportWorker(w *worker) {
+	if w.reported || w.departure != nil || h.coordinator.PID.IsZero() {
+		return
+	}
+	if _, runs := h.node.Info(w.PID); runs {
+		w.reported = castPool(h.self, h.coordinator.PID, workerStarted{w.workerInfo}) == nil
+	}
 }
 
 // hostStatus asks a host what it is doing.

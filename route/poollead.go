@@ -50,14 +50,13 @@ func callPool[R any, Q banyan.Query[*PoolServer, R]](
 	return banyan.Call(ctx, ref, q, opts...)
 }
 
-// castPool ignores errors: the coordinator has exited, or its connection is about to be lost.
-func castPool[M banyan.Note[*PoolServer]](self *banyan.Self, pid banyan.PID, m M) {
-	if pid.IsZero() {
-		return
+// castPool neither connects nor waits, so the sender must repeat a cast that has failed.
+func castPool[M banyan.Note[*PoolServer]](self *banyan.Self, pid banyan.PID, m M) error {
+	ref, err := banyan.RefOf[*PoolServer](self.Node(), pid)
+	if err != nil {
+		return err
 	}
-	if ref, err := banyan.RefOf[*PoolServer](self.Node(), pid); err == nil {
-		_ = banyan.Cast(banyan.Within(self, maxSilence), ref, m)
-	}
+	return banyan.Cast(banyan.NoWait(self), ref, m)
 }
 
 func newStandIn(self *banyan.Self, c poolConfig) (*PoolServer, error) {
@@ -259,7 +258,10 @@ func (p *PoolServer) resign(self *banyan.Self, m resign) {
 	for node, member := range p.members {
 		if member.state == attached {
 			self.Demonitor(member.monitor)
-			_ = banyan.Cast(banyan.Within(self, maxSilence), hostAt(p.cfg.name, node), m) // or the node is lost
+			// If this fails, the host learns of it from the next coordinator, or from the exit of this one.
+			_ = sendWhileFull(p.node.Context(context.Background()), maxSilence, func() error {
+				return banyan.Cast(banyan.Within(self, maxSilence), hostAt(p.cfg.name, node), m)
+			})
 		}
 	}
 	for _, monitor := range p.monitors {
@@ -283,9 +285,17 @@ func (p *PoolServer) standBy(self *banyan.Self, leader banyan.PID) {
 		self.Demonitor(p.leaderMonitor)
 	}
 	p.leader, p.leaderMonitor = leader, banyan.Reference{}
+	p.announced = false
 	if !leader.IsZero() {
 		p.leaderMonitor = self.Monitor(leader)
-		castPool(self, leader, standingBy{self.PID()})
+		p.announce(self)
+	}
+}
+
+// announce tells the coordinator that this server stands by, unless it has been told.
+func (p *PoolServer) announce(self *banyan.Self) {
+	if !p.leader.IsZero() && !p.announced {
+		p.announced = castPool(self, p.leader, standingBy{self.PID()}) == nil
 	}
 }
 

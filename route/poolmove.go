@@ -3,7 +3,6 @@
 package route
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -95,11 +94,6 @@ func (p *PoolServer) sendDismissal(self *banyan.Self, m dismissal) {
 		m.retires = false
 		p.leaving[m.PID] = m
 	}
-}
-
-// full: a mailbox, a link or a node had no room for the moment.
-func full(err error) bool {
-	return errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrLinkFull) || errors.Is(err, banyan.ErrNodeBusy)
 }
 
 type explain struct{}

@@ -32,6 +32,7 @@ type PoolServer struct {
 	wasStopped    bool       // a node has stopped the pool while this stand-in could not be reached
 	leader        banyan.PID // the coordinator, if this server stands by
 	leaderMonitor banyan.Reference
+	announced     bool // leader has been sent a standingBy
 	members       map[banyan.Atom]member
 	monitors      map[banyan.PID]banyan.Reference // of the workers that have a host
 
@@ -323,9 +324,11 @@ func (p *PoolServer) Info(self *banyan.Self, m any) error {
 		}
 		p.soon(self, 0)
 	case banyan.NodeUp:
+		p.announce(self)
 		p.attachAll(self)
 		p.soon(self, 0)
 	case lookNow:
+		p.announce(self)
 		p.repeatDismissals(self)
 		p.soon(self, 0)
 	case NodesChanged, banyan.NodeDraining:

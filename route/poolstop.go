@@ -3,6 +3,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,8 @@ func (p *PoolServer) Terminate(self *banyan.Self, reason error) {
 		p.stopAll(ctx, self)
 	}
 	if leaving && !p.standIn { // the workers may need the children that the supervisor stops next
-		if moved, _ := awaitMoves(ctx, p.cfg.name); !moved {
+		deadline, _ := hooks.StopDeadline(p.node) // package app stops its trees before the host's hook runs
+		if !moveBy(ctx, p.cfg.name, deadline) {
 			awaitStop(ctx, p.cfg.name, "", banyan.PID{})
 		}
 	}
@@ -99,7 +101,9 @@ func (p *PoolServer) isHostless(worker banyan.PID) bool {
 func awaitStop(ctx context.Context, pool string, node banyan.Atom, by banyan.PID) {
 	ctx, stop := whileItAnswers(ctx, node, maxSilence)
 	defer stop()
-	_, _ = banyan.Call(ctx, hostAt(pool, node), stopHost{by}, banyan.Timeout(forever)) // its exit fails the call
+	_, _ = callWhileFull(ctx, func() (bool, error) {
+		return banyan.Call(ctx, hostAt(pool, node), stopHost{by}, banyan.Timeout(forever)) // its exit fails the call
+	})
 }
 
 // stopHost tells a host to stop its workers, and exit.
@@ -158,12 +162,16 @@ func (m vacate) Call(p *PoolServer, self *banyan.Self) (bool, error) {
 	return p.replaceable(m.Node), nil
 }
 
-// awaitMoves waits until the workers of the node of ctx have moved, and reports false if they have nowhere to go.
+// awaitMoves waits until the workers of the node of ctx have moved. It reports false if they have nowhere to go, or if
+// the coordinator is stuck.
 func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
 	node := banyan.NodeOf(ctx)
-	answeredAt := time.Now()
+	answeredAt := time.Now() // by a coordinator, or when a worker was last seen leaving
+	foundAt := answeredAt    // the same, but a coordinator that is busy counts too
 	for {
-		status, err := banyan.Call(ctx, hostAt(pool, ""), hostStatus{})
+		status, err := callWhileFull(ctx, func() (hostReport, error) {
+			return banyan.Call(ctx, hostAt(pool, ""), hostStatus{})
+		})
 		if gone(err) || err == nil && status.Staying+status.Leaving == 0 {
 			return true, nil
 		}
@@ -171,19 +179,25 @@ func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
 			return false, fmt.Errorf("pool %s: move the workers: %w", pool, err)
 		}
 		if status.Leaving > 0 {
-			answeredAt = time.Now()
+			answeredAt, foundAt = time.Now(), time.Now()
 		}
 		if !status.Coordinator.IsZero() && status.Staying > 0 {
 			m := vacate{node.Name(), hooks.Stopping(node)}
-			possible, err := callPool[bool](ctx, status.Coordinator, m, banyan.Timeout(forever))
+			possible, err := callPool[bool](ctx, status.Coordinator, m, banyan.Timeout(maxSilence))
 			if err == nil && !possible && status.Leaving == 0 {
 				return false, nil
 			}
 			if err == nil {
 				answeredAt = time.Now()
 			}
+			if err == nil || full(err) || errors.Is(err, banyan.ErrTimeout) {
+				foundAt = time.Now()
+			}
 		}
-		if !isLeaving(node) || time.Since(answeredAt) > maxSilence { // no node has taken over as the coordinator
+		if !isLeaving(node) || time.Since(foundAt) > maxSilence { // no node has taken over as the coordinator
+			return false, nil
+		}
+		if status.Leaving == 0 && time.Since(answeredAt) > maxBusy(configOf(node, pool)) {
 			return false, nil
 		}
 		if !pace.Sleep(ctx, handover.ReplyPoll) {
@@ -192,12 +206,27 @@ func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
 	}
 }
 
-// beforeNodeStops moves the workers of a node that has not drained. It leaves half of the time to others.
+// maxBusy is how long a node that leaves waits for a coordinator that does not answer. That may be in a constructor on
+// its own node, which has no limit by default. c may be nil.
+func maxBusy(c *poolConfig) time.Duration {
+	return cmp.Or(c, &poolConfig{}).remoteStartTimeout() + maxSilence
+}
+
+// moveBy is awaitMoves, but leaves half of the time until a deadline to others. The deadline may be zero.
+func moveBy(ctx context.Context, pool string, deadline time.Time) (moved bool) {
+	if !deadline.IsZero() {
+		half, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+		defer cancel()
+		ctx = half
+	}
+	moved, _ = awaitMoves(ctx, pool)
+	return moved
+}
+
+// beforeNodeStops moves the workers of a node that has not drained.
 func beforeNodeStops(ctx context.Context, pool string) {
 	deadline, _ := ctx.Deadline()
-	half, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
-	defer cancel()
-	moved, _ := awaitMoves(half, pool)
+	moved := moveBy(ctx, pool, deadline)
 	if supervised := directoryOf(banyan.NodeOf(ctx), pool).own.Load() != nil; !moved && !supervised {
 		awaitStop(ctx, pool, "", banyan.PID{})
 	}

@@ -104,5 +104,6 @@ func init() {
 	banyan.RegisterType[workerInfo]("%banyan_pool_worker_info")
 	banyan.RegisterType[hostReport]("%banyan_pool_host_report")
 	banyan.RegisterType[replacement]("%banyan_pool_replacement")
+	banyan.RegisterType[withdrawn]("%banyan_pool_withdrawn")
 	banyan.RegisterType[backlogPart]("%banyan_pool_backlog_part")
 }

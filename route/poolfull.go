@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package route
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
+)
+
+// The processes of a pool have the same limits of mailboxes, connections and nodes as the program. So a message that
+// was refused is repeated: with these functions if its sender may wait, and otherwise at the next tick.
+
+const (
+	fullPoll = 50 * time.Millisecond
+	// maxFullTime is how long a call is repeated. The caller may be what keeps the other node full.
+	maxFullTime = 30 * time.Second
+)
+
+// full reports whether a mailbox, a connection or a node had no capacity.
+func full(err error) bool {
+	return errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrLinkFull) ||
+		errors.Is(err, banyan.ErrNodeBusy)
+}
+
+// sendWhileFull repeats send, for up to limit, while it fails for lack of capacity.
+func sendWhileFull(ctx context.Context, limit time.Duration, send func() error) error {
+	began := time.Now()
+	for {
+		err := send()
+		if !full(err) || time.Since(began) >= limit {
+			return err
+		}
+		if !pace.Sleep(ctx, fullPoll) {
+			return err
+		}
+	}
+}
+
+// callWhileFull is sendWhileFull for a call.
+func callWhileFull[R any](ctx context.Context, call func() (R, error)) (reply R, err error) {
+	err = sendWhileFull(ctx, maxFullTime, func() error {
+		reply, err = call()
+		return err
+	})
+	return reply, err
+}
