@@ -222,7 +222,8 @@ func (m *Monitor) run(ctx context.Context, g *gauges) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			nodeHooks.AwaitResume(m.node) // it would report the processes of a paused simulation as stuck
+			// It would report the processes of a paused simulation as stuck.
+			nodeHooks.AwaitResume(m.node)
 			t.Reset(every/2 + align.From(time.Now().Add(every/2), every)) // rates need an interval that is not tiny
 			if turn%min(1+m.node.Stats().Processes/manyToSee, maxApart) == 0 {
 				m.look(g, time.Now()) // the tick's own time is old if the program stood still
