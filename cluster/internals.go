@@ -82,6 +82,13 @@ func (internals) Unreached(ctx context.Context, c *Cluster, seeds bool) []string
 // MemberFile returns Config.File.
 func (internals) MemberFile(c *Cluster) string { return c.cfg.File }
 
+// Heard reports whether the heartbeats of a member arrive on its connection, whatever the gossip says about it.
+func (internals) Heard(c *Cluster, m Member) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.layer != nil && c.heardOnLink(gossip.ID{Name: string(m.Name), Instance: m.Instance}, c.layer.Links())
+}
+
 // noteSeeds follows found.
 func (c *Cluster) noteSeeds(d Discovery, addrs []string) {
 	if _, announces := d.(Announcer); announces { // its addresses are of nodes that have run

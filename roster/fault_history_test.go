@@ -191,6 +191,7 @@ func (h *faultHistory) crash() {
 	h.t.Log("kill", name)
 	h.audit.hit(h.nodes[name].node, true)
 	h.kill(name)
+	h.silence(name)
 	pass(10 * time.Second)
 }
 

@@ -40,6 +40,10 @@ func (a *agent) nodeStates() map[banyan.Atom]nodeState {
 		case m.Name == a.view.self, m.State == cluster.Joining:
 		case m.State.Over():
 			states[m.Name] = nodeGone
+		case m.Reach == cluster.Unreachable && a.nodes[m.Name] == nodeReachable && clusterHooks.Heard(a.members, m):
+			// The verdict is false, as when probes time out on a slow network. The node does not know of it, and would
+			// not give way.
+			states[m.Name] = nodeReachable
 		case m.Reach == cluster.Suspect, m.Reach == cluster.Unreachable:
 			states[m.Name] = nodeSuspect
 		default:
