@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/batchrepr"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -72,15 +72,15 @@ func (ts *tokens) get(id tokenID, node banyan.Atom, prompt func()) uint64 {
 }
 
 // applied drops the tokens that a committed batch has outdated.
-func (ts *tokens) applied(group uint64, b *pebble.Batch) {
+func (ts *tokens) applied(group uint64, writes batchrepr.Reader) {
 	if ts.count.Load() == 0 {
 		return
 	}
 	ts.expire()
 	level := txn.LevelKey(group)
 	var last uint32
-	for r := b.Reader(); ; {
-		_, key, _, ok, err := r.Next()
+	for {
+		_, key, _, ok, err := writes.Next()
 		if err != nil || bytes.Equal(key, level) { // a split moves rows to another group
 			ts.invalidate(func(id tokenID) bool { return id.Group == group })
 		}

@@ -70,12 +70,13 @@ func (e *Entries) Commit() error {
 		return err
 	}
 	e.s.trackers.record(e.group, e.first, e.at.Index, e.b)
+	writes := e.b.Reader() // Pebble empties a large batch when it commits, and leaves its bytes as they are
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}
 	e.s.reachedOf(e.group).Store(e.at.Index)
 	if e.s.watcher != nil && e.some {
-		e.s.watcher.Applied(e.group, e.b)
+		e.s.watcher.Applied(e.group, writes)
 	}
 	return nil
 }

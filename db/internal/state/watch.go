@@ -2,12 +2,12 @@
 
 package state
 
-import "github.com/cockroachdb/pebble/v2"
+import "github.com/cockroachdb/pebble/v2/batchrepr"
 
 // Watcher hears what changes in a store, after it has changed and before anybody hears that it has. It is called on the goroutine that applies, which waits for it.
 type Watcher interface {
-	// Applied: the batch of some entries of a group. It must not be kept.
-	Applied(group uint64, b *pebble.Batch)
+	// Applied: the writes of some entries of a group. They must not be kept.
+	Applied(group uint64, writes batchrepr.Reader)
 	// Replaced: a group's state was replaced as a whole, or removed.
 	Replaced(group uint64)
 }
