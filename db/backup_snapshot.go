@@ -83,7 +83,7 @@ func (s *backupSnapshot) writeTable(out *backupfile.Writer, t backupTable) error
 	ref := t.def.ref(t.name)
 	slotOf := func(key []byte) uint16 { return binary.BigEndian.Uint16(key[1:]) - ref.class.Base() }
 	table := backupfile.Table{Name: t.name, Definition: t.def.encode()}
-	isNew := !slices.Contains(s.known, t)
+	isNew := !slices.ContainsFunc(s.known, func(k backupTable) bool { return k.name == t.name && k.def.ID == t.def.ID })
 	var whole []txn.Scan
 	var keys [][]byte
 	for _, scan := range ref.ranges(s.tx.layout()) {

@@ -17,7 +17,9 @@ import (
 
 // folderFormats are the forms of what is in a folder, by the database's version. Format 1, which had no file that says so, had one group. A folder gets a newer one when something may be in it
 // that older builds cannot read: they refuse it.
-var folderFormats = []string{txn.VersionFirst: "2", txn.VersionHolds: "3", txn.VersionShards: "4", txn.VersionSplits: "5"}
+var folderFormats = []string{
+	txn.VersionFirst: "2", txn.VersionHolds: "3", txn.VersionShards: "4", txn.VersionSplits: "5", txn.VersionTables: "6",
+}
 
 // readable are the formats that this build reads, for people.
 func readable() string { return strings.Join(folderFormats, ", ") }

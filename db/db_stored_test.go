@@ -29,7 +29,7 @@ func TestStoredForm(t *testing.T) {
 	samples.Check(t, "key float", f.append(nil, reflect.ValueOf(-1.5)))
 
 	def := definition{ID: 1024, Storage: DiskRAM, Copies: 5, Key: "string", Value: "main.Order", Part: "key"}
-	if back, err := decodeDefinition(samples.Check(t, "definition", def.encode())); err != nil || back != def {
+	if back, err := decodeDefinition(samples.Check(t, "definition", def.encode())); err != nil || !reflect.DeepEqual(back, def) {
 		t.Errorf("%+v is read as %+v, %v", def, back, err)
 	}
 	def.Fields = "{City No}"

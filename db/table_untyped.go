@@ -3,13 +3,12 @@
 package db
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"reflect"
-	"slices"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/etf"
@@ -29,6 +28,8 @@ type untypedTable struct {
 	readBack           readBack // what Put verifies
 	// cachedType is the type of a pointer to a value, if callers of Dirty may share one decoded value.
 	cachedType reflect.Type
+
+	newest atomic.Pointer[revised] // that this handle has read; nil if it was not opened by NewTable
 }
 
 // A typedPointer is a *K or a *V of a table. A typedValue is a V.
@@ -97,6 +98,7 @@ func (t *untypedTable) open(ctx context.Context, db *DB, name string, def defini
 	if plan, err := clone.Of(t.valueType); err == nil && plan.Flat() || t.valueType == reflect.TypeFor[[]byte]() {
 		t.cachedType = reflect.PointerTo(t.valueType)
 	}
+	t.newest.Store(ref.revised)
 	t.copy, err = d.copyOf(&ref)
 	return err
 }
@@ -137,102 +139,6 @@ func (t *untypedTable) groupOf(key []byte) uint64 { return databaseOf(t.db).layo
 
 // use records that a transaction uses the table in the group of a key.
 func (t *untypedTable) use(tx *Tx, key []byte) error {
-	return tx.use(&t.tableRef, tx.layout().GroupOf(key))
-}
-
-func (t *untypedTable) decodeRow(key, value []byte, k, v typedPointer) error {
-	rest, err := t.key.cut(key[txn.PrefixLen:], reflect.ValueOf(k).Elem())
-	if err == nil && len(rest) > 0 {
-		err = errKey
-	}
-	if err == nil {
-		err = etf.Unmarshal(value, v)
-	}
-	if err != nil {
-		return tableError(t.name, err)
-	}
-	return nil
-}
-
-func (t *untypedTable) decodeValue(value []byte) (typedPointer, error) {
-	v := reflect.New(t.valueType).Interface()
-	if err := etf.Unmarshal(value, v); err != nil {
-		return nil, tableError(t.name, err)
-	}
-	return v, nil
-}
-
-// lookup returns the value of a row, or nil if there is none.
-func (t *untypedTable) lookup(tx *Tx, key []byte) (typedPointer, error) {
-	if err := t.use(tx, key); err != nil {
-		return nil, err
-	}
-	value, ok, err := tx.get(key)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return t.decodeValue(value)
-}
-
-func (t *untypedTable) put(tx *Tx, key []byte, v typedValue) error {
-	if err := t.use(tx, key); err != nil {
-		return err
-	}
-	value, err := etf.Marshal(v)
-	if err == nil && t.readBack.remedies != nil {
-		err = t.checkReadBack(v, value)
-	}
-	if err != nil {
-		return tableError(t.name, err)
-	}
-	return tx.write(txn.Write{Key: key, Value: value})
-}
-
-func (t *untypedTable) create(tx *Tx, key []byte, v typedValue) error {
-	existing, err := t.lookup(tx, key)
-	if err != nil {
-		return err
-	}
-	if existing != nil {
-		k := reflect.New(t.keyType).Elem()
-		_, _ = t.key.cut(key[txn.PrefixLen:], k) // it has just been encoded
-		return fmt.Errorf("db: table %q, key %v: %w", t.name, k, ErrExists)
-	}
-	return t.put(tx, key, v)
-}
-
-func (t *untypedTable) delete(tx *Tx, key []byte) error {
-	if err := t.use(tx, key); err != nil {
-		return err
-	}
-	return tx.write(txn.Write{Key: key, Delete: true})
-}
-
-// scan yields the rows between two stored keys. A nil key leaves that end open.
-func (t *untypedTable) scan(tx *Tx, from, to []byte, backward bool, yield func(key, value []byte) bool) error {
-	var ranges []txn.Scan
-	if tx.narrow {
-		ranges = []txn.Scan{{From: from}}
-	} else {
-		ranges = t.ranges(tx.layout())
-	}
-	if tx.only != nil {
-		ranges = slices.DeleteFunc(ranges, func(s txn.Scan) bool { return !tx.only(tx.layout().GroupOf(s.From)) })
-	}
-	for i := range ranges {
-		s := &ranges[i]
-		if from != nil {
-			s.From = txn.SameSlot(from, s.From)
-		}
-		if to != nil {
-			s.To = txn.SameSlot(to, s.From)
-		}
-		if err := t.use(tx, s.From); err != nil {
-			return err
-		}
-		if bytes.Compare(s.From, s.To) >= 0 {
-			return nil
-		}
-	}
-	return tx.rows(ranges, backward, yield)
+	_, err := tx.use(&t.tableRef, tx.layout().GroupOf(key))
+	return err
 }

@@ -36,6 +36,7 @@ const (
 	VersionHolds  = 1 // KindSeal and KindHold, too
 	VersionShards = 2 // no new entries, but package place keeps its rows by shard, where older builds do not look
 	VersionSplits = 3 // KindSplit and Entry.Level, too; package place may raise the number of shards
+	VersionTables = 4 // no new entries, but rows may have the form of package codec, and tables may have indexes
 )
 
 // Read is a row that was looked at, and its version; 0: it was not there.

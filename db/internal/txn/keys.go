@@ -144,6 +144,9 @@ func deletedKey(key []byte) []byte {
 // MarkRow is the row under a MarkKey, of a version.
 func MarkRow(version uint64) []byte { return row(version, nil) }
 
+// MarkRowWith is MarkRow with a value.
+func MarkRowWith(version uint64, value []byte) []byte { return row(version, value) }
+
 // rowFormat is the form of stored rows. Format 1 is not read any more.
 const rowFormat = 2
 
