@@ -43,7 +43,8 @@
 //
 // [DB.View] runs a read-only transaction on the latest committed state. [Table.All] and [Table.Backward] scan a
 // [Range]. [Table.Dirty] reads the local replica without a transaction, and may return stale data. For RAM and DiskRAM
-// tables it reads from memory. [Table.Subscribe] notifies a process when a table has changed.
+// tables it reads from memory. [Table.Follow] reports the rows that change, and [Table.Subscribe] notifies a process
+// that some have.
 //
 // Every node can read and write every table. A node with a replica reads locally, after asking the leader how recent
 // the replica must be. Other nodes read through the leader.

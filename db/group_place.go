@@ -75,6 +75,7 @@ func (m *member) tend(ctx context.Context) {
 		was := stalled
 		if stalled = m.db.host().Stalled(); stalled && !was {
 			logqueue.Of(m.node).Error("db: disk write stalled, other nodes take over until it completes", "folder", m.db.dir)
+			m.db.doubtDisk()
 		}
 		if awake == nil || m.phase() != serving {
 			rests = 0

@@ -13,8 +13,9 @@ import (
 // watch keeps what the host tells of the groups that have a replica here. It implements host.Events.
 type watch struct {
 	mu     sync.RWMutex
-	news   func() // is called when something has changed
-	node   uint64 // this one
+	news   func()             // is called when something has changed
+	doubt  func(group uint64) // is called when a replica may have stopped following its group
+	node   uint64             // this one
 	groups map[uint64]*seen
 }
 
@@ -27,7 +28,9 @@ type seen struct {
 	absent       map[uint64]bool // replicas elsewhere that are lost
 }
 
-func newWatch(news func()) *watch { return &watch{news: news, groups: map[uint64]*seen{}} }
+func newWatch(news func(), doubt func(group uint64)) *watch {
+	return &watch{news: news, doubt: doubt, groups: map[uint64]*seen{}}
+}
 
 // own sets the number of this node, before a host runs.
 func (w *watch) own(node uint64) {
@@ -46,6 +49,7 @@ func (w *watch) change(group uint64, f func(s *seen)) {
 	}
 	f(s)
 	w.news()
+	w.doubt(group)
 }
 
 // Leader implements host.Events.
@@ -80,6 +84,7 @@ func (w *watch) Conf(group uint64, _ uint64, conf state.Conf) {
 func (w *watch) Gone(group, _ uint64) {
 	w.mu.Lock()
 	delete(w.groups, group)
+	w.doubt(group)
 	w.mu.Unlock()
 }
 
@@ -90,6 +95,7 @@ func (w *watch) died() {
 	for g := range w.groups {
 		if !txn.ClassOf(g).InRAM() {
 			delete(w.groups, g)
+			w.doubt(g)
 		}
 	}
 }

@@ -119,7 +119,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err != nil {
 		return nil, err
 	}
-	m := &member{db: d, node: node, options: o, began: time.Now(), ready: make(chan struct{}), watch: newWatch(d.tellLeases), strangers: map[banyan.Atom]uint64{},
+	m := &member{db: d, node: node, options: o, began: time.Now(), ready: make(chan struct{}), watch: newWatch(d.tellLeases, d.doubtReplica), strangers: map[banyan.Atom]uint64{},
 		views: map[uint64]*servedView{}, moving: map[uint64]bool{}, awake: make(chan struct{}, 1)}
 	m.pressure = pressure.Of(node)
 	d.member, d.doze = m, doze.Of(node)

@@ -4,42 +4,50 @@ package db
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
 const (
-	// tokenPoll is how often a feed asks for a token if the leader has not prompted it. It bounds the delay of a notice
-	// after a prompt was lost, or the leader has changed.
-	tokenPoll = 2 * time.Second
-	// tokenPause is the shortest time between two requests to one group.
-	tokenPause = 50 * time.Millisecond
-	// blindPoll is the time between two notices where there are no tokens.
-	blindPoll = time.Second
+	// maxBacklogBytes bounds the keys that are kept for one follower. Beyond it, the follower scans.
+	maxBacklogBytes = 16 << 20
+	// serverPoll is the time between two polls on an external engine.
+	serverPoll = time.Second
 )
 
 // feeds has a feed for each table that has subscribers on this node.
 type feeds struct {
-	mu     sync.Mutex
-	tables map[uint32]*feed
+	mu      sync.Mutex
+	tables  map[uint32]*feed
+	sources sourceMonitors
+	scans   atomic.Int64 // by followers; tests read it
 }
 
-// feed follows the changes of one table.
+// feed follows the changes of one table, with a partReader for each of its groups.
 type feed struct {
 	db      *database
 	table   tableRef
-	changes changes
-	ready   banyan.Latch // opens when all groups have answered
+	changes changes // after each change, and when the database closes
+	settles changes // when unsettled falls to 0
 	cancel  context.CancelFunc
+	readers sync.WaitGroup
 
-	// feeds.mu guards these.
-	subscribers int
-	prompts     map[uint64]chan struct{} // by group; each has a capacity of one
+	subscribers int // guarded by feeds.mu
+
+	mu        sync.Mutex
+	prompts   map[uint64]chan struct{} // by group; each has a capacity of one
+	unsettled int                      // how many readers are looking for a journal
+	backlogs  map[*backlog]bool
+}
+
+// backlog is what a follower has yet to read. feed.mu guards it.
+type backlog struct {
+	scan  bool            // any row may have changed; keys is empty then
+	keys  map[string]bool // stored keys
+	bytes int
 }
 
 // acquire returns the feed of a table, which runs until its last user has called release, or the database is closed.
@@ -48,20 +56,11 @@ func (all *feeds) acquire(t *untypedTable) (f *feed, release func()) {
 	defer all.mu.Unlock()
 	f = all.tables[t.id]
 	if f == nil {
-		ctx, cancel := context.WithCancel(context.Background())
-		f = &feed{db: databaseOf(t.db), table: t.tableRef, cancel: cancel}
+		f = startFeed(databaseOf(t.db), t.tableRef)
 		if all.tables == nil {
 			all.tables = map[uint32]*feed{}
 		}
 		all.tables[t.id] = f
-		if databaseOf(t.db).users.enter() {
-			go func() {
-				defer databaseOf(t.db).users.leave()
-				f.run(ctx)
-			}()
-		} else {
-			f.ready.Open()
-		}
 	}
 	f.subscribers++
 	return f, func() {
@@ -75,119 +74,151 @@ func (all *feeds) acquire(t *untypedTable) (f *feed, release func()) {
 	}
 }
 
-// prompt makes a feed ask a group at once. It does not block.
-func (all *feeds) prompt(id tokenID) {
+// prompt makes a feed read the journal of a group. It does not block.
+func (all *feeds) prompt(id partID) {
 	all.mu.Lock()
-	defer all.mu.Unlock()
-	if f := all.tables[id.Table]; f != nil {
-		select {
-		case f.prompts[id.Group] <- struct{}{}:
-		default:
-		}
-	}
-}
-
-func (f *feed) run(ctx context.Context) {
-	defer f.changes.tell() // the subscribers learn that the database has closed
-	if f.db.server != nil {
-		// Comparing the rows would miss one that a subscriber has seen, and that came and went between two polls.
-		f.ready.Open()
-		for f.db.rest(ctx, blindPoll) == nil {
-			f.changes.tell()
-		}
+	f := all.tables[id.Table]
+	all.mu.Unlock()
+	if f == nil {
 		return
 	}
-	for f.followGroups(ctx) == errRegrouped {
-	}
-}
-
-var errRegrouped = errors.New("the groups of the table have split")
-
-// followGroups follows the groups of the current layout, until that changes.
-func (f *feed) followGroups(ctx context.Context) error {
-	layout := f.db.layout.get()
-	groups := f.table.groups(layout)
-	prompts := map[uint64]chan struct{}{}
-	for _, g := range groups {
-		prompts[g] = make(chan struct{}, 1)
-	}
-	f.db.feeds.mu.Lock()
-	f.prompts = prompts
-	f.db.feeds.mu.Unlock()
-	var answers atomic.Int64
-	answered := func() {
-		if answers.Add(1) == int64(len(groups)) {
-			f.ready.Open()
-		}
-	}
-	return f.db.world.Each(ctx, len(groups), func(ctx context.Context, i int) error {
-		return f.follow(ctx, layout, groups[i], prompts[groups[i]], sync.OnceFunc(answered))
-	})
-}
-
-// follow reports each new token of a group. Errors need no notice: the token shows what was missed.
-func (f *feed) follow(ctx context.Context, layout *txn.Layout, group uint64, prompt <-chan struct{}, answered func()) error {
-	q := tokenCall{ID: tokenID{group, f.table.id}}
-	for failures := 0; ; {
-		a, err := f.db.askToken(ctx, q)
-		wait := tokenPoll
-		switch {
-		case err != nil:
-			wait = min(tokenPause<<min(failures, 6), tokenPoll) - tokenPause
-			failures++
-		default:
-			failures = 0
-			f.db.layout.learn(group, uint8(a.Version))
-			if a.At != q.Token {
-				q.Token = a.At
-				f.changes.tell()
-			}
-			answered()
-		}
-		if f.db.layout.get().Level(group) != layout.Level(group) {
-			return errRegrouped
-		}
-		if err := f.await(ctx, prompt, wait); err != nil {
-			return err
-		}
-	}
-}
-
-// await waits for tokenPause, and then for a prompt or a timeout.
-func (f *feed) await(ctx context.Context, prompt <-chan struct{}, timeout time.Duration) error {
-	if err := f.db.rest(ctx, tokenPause); err != nil {
-		return err
-	}
-	t := f.db.doze.NewTimer(timeout)
-	defer t.Stop()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	select {
-	case <-prompt:
-	case <-t.C:
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-f.db.closed:
-		return ErrClosed
+	case f.prompts[id.Group] <- struct{}{}:
+	default:
 	}
-	return nil
 }
 
-// askToken asks the leader of a group, wherever that is.
-func (d *database) askToken(ctx context.Context, q tokenCall) (a answer, err error) {
-	ctx, cancel := context.WithTimeout(ctx, tokenTimeout)
+func startFeed(d *database, table tableRef) *feed {
+	ctx, cancel := context.WithCancel(context.Background())
+	f := &feed{db: d, table: table, cancel: cancel, prompts: map[uint64]chan struct{}{}, backlogs: map[*backlog]bool{}}
+	if !d.users.enter() {
+		return f
+	}
+	if d.server != nil {
+		f.readers.Go(func() { f.tellBlindly(ctx) })
+	} else {
+		layout := d.layout.get()
+		for _, g := range table.groups(layout) {
+			f.startReader(ctx, &partReader{id: partID{g, table.id}, level: layout.Level(g)})
+		}
+	}
+	go func() {
+		defer d.users.leave()
+		f.readers.Wait()
+		f.changes.tell()
+		f.settles.tell()
+	}()
+	return f
+}
+
+// tellBlindly serves Subscribe on an external engine. Comparing the rows would miss one that a subscriber has seen, and
+// that came and went between two polls. Follow knows what it has seen, so it can compare: see table_follow_external.go.
+func (f *feed) tellBlindly(ctx context.Context) {
+	for f.db.rest(ctx, serverPoll) == nil {
+		f.changes.tell()
+	}
+}
+
+func (f *feed) startReader(ctx context.Context, r *partReader) {
+	r.feed, r.prompts = f, make(chan struct{}, 1)
+	f.mu.Lock()
+	f.prompts[r.id.Group] = r.prompts
+	f.mu.Unlock()
+	r.setUnsettled(true)
+	f.readers.Go(func() { r.run(ctx) })
+}
+
+// addUnsettled changes the number of readers that are looking for a journal.
+func (f *feed) addUnsettled(n int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unsettled += n
+	if f.unsettled == 0 {
+		f.settles.tell()
+	}
+}
+
+// awaitSettled waits until all groups have answered, but no longer than timeout. A read before that would have to be
+// repeated for each later answer.
+func (f *feed) awaitSettled(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	here := func(ctx context.Context) (err error) {
-		a, err = d.token(ctx, q, "")
-		return err
+	f.mu.Lock()
+	settles, unsettled := f.settles.wait(), f.unsettled
+	f.mu.Unlock()
+	if unsettled > 0 && !f.db.isClosed() {
+		_ = settles.Wait(ctx) // the caller continues in any case
 	}
-	s, ok := d.shards[q.ID.Group].(*spread)
-	if !ok {
-		err = here(ctx)
-		return a, err
+}
+
+// publish passes on what a reader has found.
+func (f *feed) publish(page journalPage) {
+	if page.Complete && len(page.Keys) == 0 {
+		return
 	}
-	q.Cluster = s.m.cluster
-	err = s.route(ctx, here, func(ctx context.Context, node uint64) (err error) {
-		a, err = ask(ctx, s, node, q)
-		return err
-	})
-	return a, err
+	f.mu.Lock()
+	for b := range f.backlogs {
+		b.add(page)
+	}
+	f.mu.Unlock()
+	f.changes.tell()
+}
+
+// newBacklog returns a backlog that begins with a scan.
+func (f *feed) newBacklog() (b *backlog, release func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	b = &backlog{scan: true}
+	f.backlogs[b] = true
+	return b, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		delete(f.backlogs, b)
+	}
+}
+
+func (b *backlog) add(page journalPage) {
+	if b.scan {
+		return
+	}
+	if b.keys == nil {
+		b.keys = map[string]bool{}
+	}
+	for _, key := range page.Keys {
+		if len(key) >= txn.PrefixLen && !b.keys[string(key)] {
+			b.keys[string(key)] = true
+			b.bytes += len(key) + keyOverhead
+		}
+	}
+	if !page.Complete || b.bytes > maxBacklogBytes {
+		*b = backlog{scan: true}
+	}
+}
+
+// take waits until a backlog has something, and empties it.
+func (f *feed) take(ctx context.Context, b *backlog) (taken backlog, err error) {
+	for {
+		changed := f.changes.wait()
+		f.mu.Lock()
+		scan, some := b.scan, len(b.keys) > 0
+		f.mu.Unlock()
+		if f.db.isClosed() {
+			return taken, ErrClosed
+		}
+		if scan {
+			f.awaitSettled(ctx, patience) // one scan for all groups that fail over together
+		}
+		if scan || some {
+			break
+		}
+		if err := changed.Wait(ctx); err != nil {
+			return taken, err
+		}
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	taken, *b = *b, backlog{}
+	return taken, nil
 }

@@ -4,10 +4,11 @@ package db
 
 // A subscription has three parts:
 //
-//  1. The leader of a group has a token for each watched table, which a write invalidates (table_tokens.go).
-//  2. The subscriber's node has one feed for each watched table. It asks the leader of each group for the token, and
-//     reports a change whenever it gets another one (table_feed.go).
-//  3. A goroutine of the subscriber sends it the notices, as fast as it takes them (this file).
+//  1. A replica keeps a journal of the keys that it writes to a watched table (table_journal.go).
+//  2. The subscriber's node has one feed for each watched table. It reads a journal of each group, whenever that
+//     prompts it (table_feed.go).
+//  3. A goroutine of the subscriber sends it the notices, as fast as it takes them (this file). Or Table.Follow reads
+//     the rows of the keys (table_follow.go).
 
 import (
 	"context"
@@ -27,7 +28,7 @@ type Changed struct {
 
 // Subscribe sends the process a [Changed] message once at the start, and then after each change to the table that
 // any node commits, including dropping it. A [DB.View] that begins after the message was received sees the change;
-// [Table.Dirty] may not.
+// [Table.Dirty] may not. To learn which rows have changed, use [Table.Follow].
 //
 // Notifications are merged: the next one is held back until the process has reached the previous one. One may also
 // arrive without a change, for example after a failover. Changes that are made while this node has no quorum are
@@ -75,9 +76,7 @@ func (s *subscription) run(ctx context.Context) {
 	d := databaseOf(s.table.db)
 	f, release := d.feeds.acquire(s.table)
 	defer release()
-	first, cancel := context.WithTimeout(ctx, firstNoticeWait)
-	_ = f.ready.Wait(first) // the notice is sent in any case
-	cancel()
+	f.awaitSettled(ctx, firstNoticeWait)
 	var last notice
 	for s.pace(ctx, func() bool { return s.taken(last) }) {
 		changed := f.changes.wait()

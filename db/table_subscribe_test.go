@@ -158,7 +158,7 @@ func TestSubscribeOnExternalEngine(t *testing.T) {
 		probe := banyantest.NewProbe(t, banyantest.Node(t))
 		probe.Do(func(self *banyan.Self) { table.Subscribe(self) })
 		for range 3 {
-			banyantest.Expect[Changed](probe, 2*blindPoll)
+			banyantest.Expect[Changed](probe, 2*serverPoll)
 		}
 	})
 }
@@ -214,10 +214,10 @@ func TestSubscribeMergesForSlowProcess(t *testing.T) {
 				if n := write(1); n != 0 {
 					t.Errorf("%d notices after stop", n)
 				}
-				pause(t.Context(), 2*tokenLife)
+				pause(t.Context(), 2*readerTimeout)
 				mustAdd(t, d, countsTable(t, d, "other"), "a")
-				if n := databaseOf(d).copies.tokens.count.Load(); n != 0 || len(databaseOf(d).feeds.tables) != 0 {
-					t.Errorf("%d tokens and %d feeds are left", n, len(databaseOf(d).feeds.tables))
+				if n := databaseOf(d).copies.journals.count.Load(); n != 0 || len(databaseOf(d).feeds.tables) != 0 {
+					t.Errorf("%d journals and %d feeds are left", n, len(databaseOf(d).feeds.tables))
 				}
 			})
 		})

@@ -77,12 +77,16 @@ func (d *declaration) writeOnOneNode(ctx context.Context, m applyEdits) (conflic
 
 // omitApplied returns the edits whose result this node does not have yet.
 func (d *declaration) omitApplied(ctx context.Context, edits []edit) ([]edit, error) {
-	current, err := d.snapshot(ctx)
+	var keys []string
+	for _, e := range edits {
+		keys = append(keys, e.Key)
+	}
+	current, err := d.argsOf(ctx, keys)
 	if err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(edits, func(e edit) bool {
-		args := current[e.Key].args
+		args := current[e.Key]
 		if args == nil || e.New == nil {
 			return args == nil && e.New == nil
 		}

@@ -58,7 +58,7 @@
 // # Keys are in memory
 //
 // Every node has all keys, so they survive while any node does. To keep them through a restart of the whole cluster,
-// store them in a table, and use [Roster.Sync].
+// store them in a table, and use [Roster.Follow].
 //
 // docs/roster.md is the guide, and docs/rules/roster.md has the rules and limits.
 package roster

@@ -124,9 +124,9 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 // arguments have changed. If load fails, or its result exceeds the limits of a roster, nothing changes. An invalid
 // entry leaves its key as it is: Sync applies the others, and then returns an error that names it.
 //
-// Use it if a table or a file defines which keys should run. Call it on every node: at the start, after each change of
-// the source, and every few minutes, in case a node has died with an outdated result. If another node changes one of
-// the same keys while load runs, Sync calls load again.
+// Use it if a file or a service defines which keys should run; for a table, use [Roster.Follow]. Call it on every
+// node: at the start, after each change of the source, and every few minutes, in case a node has died with an outdated
+// result. If another node changes one of the same keys while load runs, Sync calls load again.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
 	var invalid map[string]error
 	err := r.d.sync(ctx, func() (map[string][]byte, error) {

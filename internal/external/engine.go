@@ -101,6 +101,7 @@ type Page struct {
 // Snapshot reads as of one moment. It belongs to one goroutine, and is of no use after an error.
 type Snapshot interface {
 	Reader
+	VersionReader
 	Close()
 }
 

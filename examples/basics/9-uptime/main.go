@@ -4,9 +4,7 @@
 package main
 
 import (
-	"context"
 	"flag"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
@@ -39,37 +37,11 @@ func main() {
 		}
 		return app.Run(self, self.Node(), supervisor.New("uptime", supervisor.OneForOne,
 			probes.Spec(),
-			supervisor.Process("follower", follow, supervisor.Backoff(time.Second, 10*time.Second)),
+			supervisor.Process("follower", follow),
 			supervisor.Worker("reporter", newReporter),
 			supervisor.Process("api", serve)))
 	})
 }
 
 // follow keeps the roster equal to the table.
-func follow(self *banyan.Self) error {
-	checks.Subscribe(self)
-	self.Every(10*time.Minute, db.Changed{}) // a node may die right after it has synced an outdated scan
-	for {
-		if _, err := banyan.ReceiveOf[db.Changed](self, self); err != nil {
-			return err
-		}
-		if err := probes.Sync(self, load); err != nil {
-			return err
-		}
-		time.Sleep(500 * time.Millisecond) // the changes of this time cause one more scan
-	}
-}
-
-func load(ctx context.Context) (all map[string]Check, err error) {
-	err = store.View(ctx, func(tx *db.Tx) error {
-		all = map[string]Check{}
-		for row, err := range checks.All(tx, db.Range[string]{}) {
-			if err != nil {
-				return err
-			}
-			all[row.Key] = row.Value
-		}
-		return nil
-	})
-	return all, err
-}
+func follow(self *banyan.Self) error { return probes.Follow(self, checks) }

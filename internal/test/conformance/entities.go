@@ -26,7 +26,7 @@ func Run(t *testing.T, b Backend) {
 		name string
 		run  func(*testing.T, *Cluster)
 	}{{"tables", testTables}, {"schema", testSchema}, {"serializable", testSerializable}, {"reread", testReread},
-		{"nested", testNestedUpdates}, {"dropped", testDroppedTable},
+		{"nested", testNestedUpdates}, {"dropped", testDroppedTable}, {"follow", testFollow},
 		{"names", testNames}} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c) })
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -158,6 +159,68 @@ func testReread(t *testing.T, c *Cluster) {
 		got, err := table.Get(tx, 1)
 		return errors.Join(err, equal("value", got, 151))
 	}))
+}
+
+// testFollow mirrors a table through large and small commits. Only the rows that change may be reported.
+func testFollow(t *testing.T, c *Cluster) {
+	const rows = 5000 // more than a request lists
+	tables, d, ctx := openOnAll[int, string](t, c, "followed", db.Partitioned()), c.Nodes[0].DB, c.On(0)
+	var mu sync.Mutex
+	mirror, want, reported := map[int]string{}, map[int]string{}, 0
+	write := func(from, to int, value string) { // "" deletes
+		Check(t, d.Update(ctx, func(tx *db.Tx) (err error) {
+			for k := from; k < to; k++ {
+				if value == "" {
+					delete(want, k)
+					err = errors.Join(err, tables[0].Delete(tx, k))
+				} else {
+					want[k] = value
+					err = errors.Join(err, tables[0].Put(tx, k, value))
+				}
+			}
+			return err
+		}))
+	}
+	expect := func(changes int) {
+		t.Helper()
+		Eventually(t, func() error {
+			mu.Lock()
+			defer mu.Unlock()
+			return errors.Join(equal("mirrored", maps.Equal(mirror, want), true), equal("changes", reported, changes))
+		})
+	}
+	write(0, rows, "first")
+	result := make(chan error, 1)
+	go func() {
+		result <- tables[1].Follow(c.On(1), func(changes []db.Change[int, string]) error {
+			mu.Lock()
+			defer mu.Unlock()
+			reported += len(changes)
+			for _, c := range changes {
+				if c.Deleted {
+					delete(mirror, c.Key)
+				} else {
+					mirror[c.Key] = c.Value
+				}
+			}
+			return nil
+		})
+	}()
+	expect(rows)
+	write(7, 8, strings.Repeat("large", 1000))
+	write(8, 10, "")
+	write(10, 11, "first") // the same value
+	write(-1, 0, "new")
+	expect(rows + 4)
+	write(100, 1300, "second")
+	expect(rows + 1204)
+
+	got, err := tables[2].Fetch(c.On(2), []int{100, 8, -1})
+	Check(t, errors.Join(err, equal("fetched", fmt.Sprint(got), "[{100 second false} {8  true} {-1 new false}]")))
+	Check(t, d.Drop(ctx, "followed"))
+	if err := <-result; !errors.Is(err, db.ErrNoTable) {
+		t.Errorf("follow a table that is dropped: %v", err)
+	}
 }
 
 // holder starts a process that can hold names.

@@ -60,9 +60,12 @@ var runtimeMutations = []mutation{
 	{46, "cut-off-node-keeps-its-keys", "roster.TestOnlyOneSideOfASplitRuns", change("roster/giveway.go",
 		`if !a.bothSides && !a.status.CutOff {`,
 		`if !BUG && !a.bothSides && !a.status.CutOff {`)},
-	{47, "only-first-table-is-noticed", "db.TestSubscribeWithoutReplicas", change("db/table_tokens.go",
-		`if ok && table != last {`,
-		`if ok && table != last && !(BUG && last != 0) {`)},
+	{47, "only-first-table-is-noticed", "db.TestSubscribeWithoutReplicas", change("db/table_journal.go",
+		`js.record(group, kind, key)`,
+		`js.record(group, kind, key)
+		if _, isRow := txn.TableOf(key); BUG && isRow {
+			return
+		}`)},
 	{48, "only-scanned-groups-are-held", "db.TestLongScanWithLookupUnderWrites", change("db/tx_still.go",
 		`list = append(list, p.group)`,
 		`if !BUG || len(p.scans) > 0 {

@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package roster_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+type jobChange = struct {
+	Key     string
+	Value   job
+	Deleted bool
+}
+
+// jobTable stands for a table of package db.
+type jobTable struct {
+	mu      sync.Mutex
+	rows    map[string]job
+	fetched int // rows
+	down    bool
+}
+
+func (t *jobTable) change(f func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	f()
+}
+
+// laggingTable is a jobTable whose Follow polls, and reports each state only after a lag.
+type laggingTable struct {
+	*jobTable
+	lag time.Duration
+}
+
+func (t laggingTable) Follow(ctx context.Context, fn func([]jobChange) error) error {
+	var reported map[string]job
+	for ctx.Err() == nil {
+		var now map[string]job
+		t.change(func() { now = maps.Clone(t.rows) })
+		var changes []jobChange
+		for key, j := range now {
+			if old, had := reported[key]; !had || old.Version != j.Version {
+				changes = append(changes, jobChange{Key: key, Value: j})
+			}
+		}
+		for key := range reported {
+			if _, has := now[key]; !has {
+				changes = append(changes, jobChange{Key: key, Deleted: true})
+			}
+		}
+		pass(t.lag)
+		if reported == nil || len(changes) > 0 {
+			_ = fn(changes) // that of a roster never fails
+		}
+		reported = now
+	}
+	return ctx.Err()
+}
+
+func (t *jobTable) Fetch(_ context.Context, keys []string) (changes []jobChange, _ error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.down {
+		return nil, errors.New("no quorum")
+	}
+	t.fetched += len(keys)
+	for _, key := range keys {
+		j, has := t.rows[key]
+		changes = append(changes, jobChange{key, j, !has})
+	}
+	return changes, nil
+}
+
+func TestFollowWithLaggingNodes(t *testing.T) {
+	simulate(t, 1, []string{"a@sim", "b@sim", "c@sim"}, func(w *world) {
+		w.fill(2) // not in the table
+		table := &jobTable{rows: map[string]job{}}
+		for i := range 100 {
+			table.rows[fmt.Sprint("old", i)] = job{}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		var followers sync.WaitGroup
+		defer followers.Wait()
+		defer cancel()
+		for i, name := range w.names() {
+			lag := []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, 2 * time.Second}[i]
+			followers.Go(func() {
+				expectIs(t, w.jobs.Follow(w.nodes[name].node.Context(ctx), laggingTable{table, lag}), context.Canceled)
+			})
+		}
+		expectEqual := func(after time.Duration) {
+			t.Helper()
+			pass(after)
+			entries, err := w.jobs.List(w.on("a@sim"))
+			w.check(err)
+			got := map[string]job{}
+			for _, e := range entries {
+				got[e.Key] = e.Args
+			}
+			table.change(func() {
+				if !maps.EqualFunc(got, table.rows, func(a, b job) bool { return a.Version == b.Version }) {
+					t.Errorf("the roster has %v, and the table %v", got, table.rows)
+				}
+			})
+		}
+		expectEqual(10 * time.Second)
+
+		var versions []int
+		w.setConstructor(func(_ *banyan.Self, key string) error {
+			table.change(func() { versions = append(versions, table.rows[key].Version) })
+			return nil
+		})
+		table.change(func() { table.fetched = 0 })
+		for version := 1; version <= 5; version++ {
+			table.change(func() { table.rows["hot"] = job{Version: version} })
+			expectEqual(time.Second) // no node that lags puts an older version back
+		}
+		table.change(func() { delete(table.rows, "hot") })
+		expectEqual(10 * time.Second)
+		table.change(func() {
+			if !slices.Equal(versions, []int{1, 2, 3, 4, 5}) || table.fetched > 100 {
+				t.Errorf("started versions %v, and fetched %d rows", versions, table.fetched)
+			}
+		})
+
+		table.change(func() { table.down, table.rows["late"] = true, job{} })
+		pass(5 * time.Second)
+		table.change(func() { table.down = false })
+		expectEqual(15 * time.Second)
+
+		w.check(w.jobs.Remove(w.on("b@sim"), "old7")) // like the outdated edit of a node that has died
+		expectEqual(70 * time.Second)
+
+		table.change(func() { table.rows[""], table.rows["valid"] = job{}, job{} })
+		pass(5 * time.Second)
+		table.change(func() { delete(table.rows, "") })
+		expectEqual(0)
+		if logs := strings.Join(w.warnings(), "\n"); !strings.Contains(logs, "roster skips an invalid row") {
+			t.Errorf("the invalid row is not in the log: %s", logs)
+		}
+	})
+}
