@@ -272,7 +272,7 @@ func followUnderFaults(t *testing.T, seed uint64) {
 			check(without(p.names[3])...)
 			wait(8 * time.Second)
 		}},
-		{"cut off from the voters", 1, func(victim string) {
+		{"cut off from the voters", 2, func(victim string) { // its groups find that out at different times
 			for _, name := range without(victim)[:2] {
 				p.sim.Partition(victim, name)
 			}

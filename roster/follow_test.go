@@ -88,18 +88,18 @@ func TestFollowWithLaggingNodes(t *testing.T) {
 		for i := range 100 {
 			table.rows[fmt.Sprint("old", i)] = job{}
 		}
-		ctx, cancel := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(w.t.Context())
 		var followers sync.WaitGroup
 		defer followers.Wait()
 		defer cancel()
 		for i, name := range w.names() {
 			lag := []time.Duration{10 * time.Millisecond, 300 * time.Millisecond, 2 * time.Second}[i]
 			followers.Go(func() {
-				expectIs(t, w.jobs.Follow(w.nodes[name].node.Context(ctx), laggingTable{table, lag}), context.Canceled)
+				expectIs(w.t, w.jobs.Follow(w.nodes[name].node.Context(ctx), laggingTable{table, lag}), context.Canceled)
 			})
 		}
 		expectEqual := func(after time.Duration) {
-			t.Helper()
+			w.t.Helper()
 			pass(after)
 			entries, err := w.jobs.List(w.on("a@sim"))
 			w.check(err)
@@ -109,7 +109,7 @@ func TestFollowWithLaggingNodes(t *testing.T) {
 			}
 			table.change(func() {
 				if !maps.EqualFunc(got, table.rows, func(a, b job) bool { return a.Version == b.Version }) {
-					t.Errorf("the roster has %v, and the table %v", got, table.rows)
+					w.t.Errorf("the roster has %v, and the table %v", got, table.rows)
 				}
 			})
 		}
@@ -129,7 +129,7 @@ func TestFollowWithLaggingNodes(t *testing.T) {
 		expectEqual(10 * time.Second)
 		table.change(func() {
 			if !slices.Equal(versions, []int{1, 2, 3, 4, 5}) || table.fetched > 100 {
-				t.Errorf("started versions %v, and fetched %d rows", versions, table.fetched)
+				w.t.Errorf("started versions %v, and fetched %d rows", versions, table.fetched)
 			}
 		})
 
@@ -146,7 +146,7 @@ func TestFollowWithLaggingNodes(t *testing.T) {
 		table.change(func() { delete(table.rows, "") })
 		expectEqual(0)
 		if logs := strings.Join(w.warnings(), "\n"); !strings.Contains(logs, "roster skips an invalid row") {
-			t.Errorf("the invalid row is not in the log: %s", logs)
+			w.t.Errorf("the invalid row is not in the log: %s", logs)
 		}
 	})
 }
