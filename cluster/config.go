@@ -94,6 +94,8 @@ type Config struct {
 	now    func() time.Time // the machine's clock, of tests; default time.Now
 	// isElsewhere reports whether an address is on another machine. It is nil for a Network of the user.
 	isElsewhere func(netip.Addr) bool
+	// prompt lets Start return while hosts have not yet accepted a connection: see internals.StartPromptly.
+	prompt bool
 }
 
 // Profile is a set of intervals.

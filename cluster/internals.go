@@ -23,6 +23,13 @@ type internals struct{}
 //lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
+// StartPromptly is Start for a node that stores nothing at once. It does not wait for hosts that accept no connection,
+// and Unreached waits for them instead.
+func (internals) StartPromptly(ctx context.Context, node *banyan.Node, cfg Config) (*Cluster, error) {
+	cfg.prompt = true
+	return Start(ctx, node, cfg)
+}
+
 // Exited reports whether the node of a process is known not to run: it has been restarted, its host refuses
 // connections to it, or another node has its address.
 func (internals) Exited(ctx context.Context, c *Cluster, pid banyan.PID) bool {
@@ -44,6 +51,7 @@ func (internals) Exited(ctx context.Context, c *Cluster, pid banyan.PID) bool {
 // those of its members and of Config.File. With seeds they are also the discovered ones, unless this node may be the
 // first.
 func (internals) Unreached(ctx context.Context, c *Cluster, seeds bool) []string {
+	_ = c.searched.Wait(ctx) // after an error, the probes below fail too
 	var addrs []string
 	for m := range c.Members() {
 		switch {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -310,7 +311,11 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	defer c.tellWait()()
 	var refusals []error
 	var failures []string
-	for _, err := range c.tryFound(gossip.WithConnectTime(bound, c.cfg.Profile.connectTime())) {
+	connectTime := c.cfg.Profile.connectTime()
+	if c.cfg.prompt {
+		connectTime = stagger
+	}
+	for _, err := range c.tryFound(gossip.WithConnectTime(bound, connectTime)) {
 		var refused *RefusedError
 		if errors.As(err, &refused) {
 			refusals = append(refusals, err)
@@ -329,6 +334,23 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	}
 	c.log.Info("no other node found, starting alone and continuing discovery", attrs...)
 	return nil
+}
+
+// finishSearch gives hosts the time to accept a connection that a prompt start has not given them.
+func (c *Cluster) finishSearch() {
+	defer c.searched.Open()
+	if !c.cfg.prompt || c.company() {
+		return
+	}
+	bound, cancel := context.WithTimeout(c.ctx, c.cfg.JoinTime)
+	defer cancel()
+	c.mu.Lock()
+	addrs := slices.Sorted(maps.Keys(c.known.of))
+	c.mu.Unlock()
+	ctx := gossip.WithConnectTime(bound, c.cfg.Profile.connectTime())
+	if joined, _ := c.try(ctx, addrs, func(bool) bool { return c.company() }); joined > 0 {
+		c.sayAgain()
+	}
 }
 
 // tryFound tries each address once, as soon as it is found, so that one that hangs does not delay a later one. It

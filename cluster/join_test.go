@@ -17,6 +17,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // blackhole is a simulated network in which nothing answers in 198.18.0.0/16. It counts the other connections.
@@ -102,6 +104,33 @@ func TestFirstStartDoesNotWaitForHostsThatAreOff(t *testing.T) {
 		w.start("a@sim")
 		if d := time.Since(began); d > 1500*time.Millisecond {
 			t.Errorf("Start took %v of virtual time", d)
+		}
+	})
+}
+
+// slowToAccept delays each connection, as a lost SYN does.
+type slowToAccept struct{ cluster.Network }
+
+func (n slowToAccept) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if !pace.Sleep(ctx, time.Second) {
+		return nil, ctx.Err()
+	}
+	return n.Network.Dial(ctx, addr)
+}
+
+func TestPromptStartFindsASlowSeedBeforeItClaimsToBeAlone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		node, cfg := w.sim.Start("a@sim"), w.config("a@sim")
+		cfg.Network = slowToAccept{cfg.Network}
+		hooks, began := friend.Of[cluster.Cluster](), time.Now()
+		c, err := hooks.StartPromptly(t.Context(), node, cfg)
+		if d := time.Since(began); err != nil || d > 500*time.Millisecond {
+			t.Fatalf("StartPromptly returned %v after %v of virtual time", err, d)
+		}
+		unreached := hooks.Unreached(t.Context(), c, true)
+		if _, ok := c.Member("n01@sim"); !ok || len(unreached) > 0 {
+			t.Errorf("the unreached addresses are %v, and the node sees\n%s", unreached, describe(c))
 		}
 	})
 }

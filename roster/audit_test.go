@@ -137,7 +137,7 @@ func (a *audit) recovered(node *banyan.Node) {
 	a.faulty, a.ignored[node] = false, false
 }
 
-// endEpisode checks that all messages were handled. reset makes keys start anew.
+// endEpisode checks that all messages were handled. reset makes keys start with a new state.
 func (a *audit) endEpisode(reset func(keys []string)) {
 	a.mu.Lock()
 	for s, outcomes := range a.sent {

@@ -69,7 +69,7 @@ func (d *declaration) checkStateOfPeers(parent *banyan.Self) error {
 		}
 		if err := d.checkSchema(typ, reply.Value); err != nil {
 			return fmt.Errorf("its state %v does not fit that of the running nodes: %w (a roster has no place.Drop: "+
-				"remove a field in one release and add its replacement in the next, or rename the roster to start anew)",
+				"remove a field in one release and add its replacement in the next, or rename the roster to discard the states)",
 				d.stateType, err)
 		}
 	}

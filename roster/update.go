@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
@@ -226,7 +227,7 @@ func (a *agent) sendUpdate(p *peer, news payload) {
 		err = banyan.Cast(banyan.NoWait(a.self), to, m)
 	}
 	p.unsent = payload{}
-	if isFull(err) { // a gap would cause a whole state, which would fill it again
+	if pace.Full(err) { // a gap would cause a whole state, which would fill it again
 		p.owed = max(p.owed, owedUpdate)
 		p.postpone(news)
 		p.congested = true
@@ -260,9 +261,4 @@ type sendAgain struct{ Peer banyan.Atom }
 func (a *agent) greet(p *peer) {
 	hello := update{From: a.self.PID(), Round: a.round, Ousted: a.ousted[p.name], Compact: true, Fences: true, Status: a.status}
 	_ = banyan.Cast(banyan.NoWait(a.self), banyan.At[*agent](a.decl.processName(), p.name), hello)
-}
-
-// isFull reports whether a connection, a mailbox or a node has no capacity for the moment.
-func isFull(err error) bool {
-	return errors.Is(err, banyan.ErrLinkFull) || errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrNodeBusy)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // Follow lets a process hear of each worker of a pool that is started, restarted or moved, as Moved messages, until it
@@ -76,7 +77,7 @@ func (p *PoolServer) toldUser(self *banyan.Self, m Moved) {
 func (p *PoolServer) send(self *banyan.Self, f *follower, m Moved) {
 	switch err := banyan.Send(banyan.NoWait(self), f.pid, m); {
 	case err == nil:
-	case full(err):
+	case pace.Full(err):
 		f.owe(m)
 		p.remindSoon(self)
 	default: // its end is on its way to us, or it is of no kind that understands

@@ -4,10 +4,8 @@ package route
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -20,18 +18,12 @@ const (
 	maxFullTime = 30 * time.Second
 )
 
-// full reports whether a mailbox, a connection or a node had no capacity.
-func full(err error) bool {
-	return errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrLinkFull) ||
-		errors.Is(err, banyan.ErrNodeBusy)
-}
-
 // sendWhileFull repeats send, for up to limit, while it fails for lack of capacity.
 func sendWhileFull(ctx context.Context, limit time.Duration, send func() error) error {
 	began := time.Now()
 	for {
 		err := send()
-		if !full(err) || time.Since(began) >= limit {
+		if !pace.Full(err) || time.Since(began) >= limit {
 			return err
 		}
 		if !pace.Sleep(ctx, fullPoll) {

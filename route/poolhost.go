@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // A pool has one coordinator, which decides where the workers run (poolserver.go), and a host on each node. The
@@ -218,7 +219,7 @@ func (m attach) Call(h *host, self *banyan.Self) (attachment, error) {
 // tellDeposed keeps those that are full. One that is not connected has lost its monitor of this host.
 func (h *host) tellDeposed() {
 	h.deposed = slices.DeleteFunc(h.deposed, func(pid banyan.PID) bool {
-		return pid == h.coordinator.PID || !full(castPool(h.self, pid, deposed{h.coordinator.PID}))
+		return pid == h.coordinator.PID || !pace.Full(castPool(h.self, pid, deposed{h.coordinator.PID}))
 	})
 }
 

@@ -190,7 +190,7 @@ func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
 			if err == nil {
 				answeredAt = time.Now()
 			}
-			if err == nil || full(err) || errors.Is(err, banyan.ErrTimeout) {
+			if err == nil || pace.Full(err) || errors.Is(err, banyan.ErrTimeout) {
 				foundAt = time.Now()
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
@@ -65,7 +66,7 @@ func (k *trial[S]) End(err error, load banyan.Load) {
 	case k.cast:
 		o = balance.Dropped // nobody will tell
 	}
-	isFull := refusedByWorker && !lost && full(err)
+	isFull := refusedByWorker && !lost && pace.Full(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if refusedByWorker {

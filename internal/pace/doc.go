@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pace has the timers and signals that the background loops of place and workflow share.
+// Package pace has the timers and signals that background loops share.
 package pace

@@ -4,6 +4,7 @@ package pace
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -28,6 +29,12 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	case <-t.C:
 		return true
 	}
+}
+
+// Full reports whether a mailbox, a connection or a node had no capacity, so that a send should be repeated later.
+func Full(err error) bool {
+	return errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrLinkFull) ||
+		errors.Is(err, banyan.ErrNodeBusy)
 }
 
 // Poke signals a channel with a buffer of one. It does not block.

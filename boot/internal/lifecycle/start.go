@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -27,7 +28,7 @@ func Join(ctx context.Context, node *banyan.Node, membership cluster.Config) (*c
 	var members *cluster.Cluster
 	_, err := pg.Start(node, pg.Default)
 	if err == nil {
-		members, err = cluster.Start(ctx, node, membership)
+		members, err = friend.Of[cluster.Cluster]().StartPromptly(ctx, node, membership)
 	}
 	if err != nil {
 		return nil, errors.Join(err, node.Stop(context.Background()))
