@@ -21,7 +21,7 @@ var (
 	// ErrUnknown: the context ended, or the database stopped, while the commit was under way. It may have been done. The error is an *UnknownError, whose ID
 	// DB.Outcome takes.
 	ErrUnknown = twophase.ErrUnknown
-	// ErrExists: Create found the key.
+	// ErrExists: Create found the key, or two rows would have the same value in a unique index.
 	ErrExists = errors.New("the key exists")
 	// ErrNoTable: the table was dropped, or never created.
 	ErrNoTable = errors.New("no such table")

@@ -23,9 +23,12 @@ type Table[K, V any] struct {
 // While too few nodes are there to answer, it waits until ctx ends, or ten seconds if ctx has no deadline; then the error is ErrNoQuorum.
 func NewTable[K, V any](ctx context.Context, d *DB, name string, options ...TableOption) (*Table[K, V], error) {
 	t := new(Table[K, V])
-	def, err := t.describe(options)
+	o, err := t.describe(options)
 	if err == nil {
-		err = t.core.open(ctx, d, name, def)
+		err = t.core.open(ctx, d, name, o.def)
+	}
+	if err == nil {
+		err = t.core.openIndexes(ctx, o.indexes)
 	}
 	if err != nil {
 		return nil, tableError(name, err)
@@ -33,11 +36,14 @@ func NewTable[K, V any](ctx context.Context, d *DB, name string, options ...Tabl
 	return t, nil
 }
 
-// describe sets the types of a new table, and returns its definition.
-func (t *Table[K, V]) describe(options []TableOption) (definition, error) {
+// describe sets the types of a new table, and returns its options with the complete definition.
+func (t *Table[K, V]) describe(options []TableOption) (tableOptions, error) {
 	o, err := t.core.setTypes(reflect.TypeFor[K](), reflect.TypeFor[V](), options)
 	t.partOf, _ = o.part.(func(K) []byte)
-	return o.def, err
+	if err == nil {
+		err = t.core.checkIndexes(o.indexes)
+	}
+	return o, err
 }
 
 // tableAt returns a table without options whose definition the caller has read.

@@ -40,10 +40,11 @@ func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Row[K, V]) Row[L, W], options []TableOption) error {
 	d := databaseOf(db)
 	to := new(Table[L, W])
-	want, err := to.describe(options)
+	o, err := to.describe(options)
 	if err != nil {
 		return err
 	}
+	want := o.def
 	from, err := tableAt[K, V](tableRef{})
 	if err != nil {
 		return err

@@ -12,11 +12,19 @@ import (
 
 // Add adds to a row that is a number; one that is not there counts as 0. Nothing is read: transactions that only add to a row do not conflict with each other, however many
 // they are, and the row is what they come to. Who reads the row in the same transaction conflicts with them as ever. Sums that an int64 cannot hold wrap
-// around.
+// around. On a table with an index, Add reads and writes the row.
 func Add[K any, V ~int | ~int64](tx *Tx, t *Table[K, V], k K, by V) error {
 	key := t.at(k)
-	if err := t.core.use(tx, key); err != nil {
+	r, err := t.core.revisedFor(tx, key)
+	if err != nil {
 		return err
+	}
+	if t.core.isIndexed(r) {
+		v, err := t.Get(tx, k)
+		if err != nil {
+			return err
+		}
+		return t.Put(tx, k, v+by)
 	}
 	if t.core.readBack.remedies != nil {
 		if err := checkCounter(by); err != nil {

@@ -8,12 +8,15 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
-// TableOption is an option of NewTable. Tables that exist must be opened with the options that they were created with.
+// TableOption is an option of NewTable. Tables that exist must be opened with the options that they were created with,
+// except for indexes.
 type TableOption interface{ apply(*tableOptions) error }
 
 type tableOptions struct {
 	def  definition
 	part any // func(K) []byte; nil: of the whole key
+
+	indexes []*index
 }
 
 // ValueType says under which name the type of a table's values is written down, for a type that has got another name, or another package, since the table was made: as ErrType

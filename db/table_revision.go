@@ -98,10 +98,23 @@ func (t *untypedTable) learnRevised(r *revised) *revised {
 // revise stores def, which the transaction has read with Tx.current and changed, as the next revision. The transaction
 // must not use the table's rows.
 func (t *untypedTable) revise(tx *Tx, def definition) error {
-	if err := tx.made(t.class); err != nil {
+	tx.OnCommit(func() { t.learnRevised(&def.revised) })
+	return tx.revise(t.name, &def)
+}
+
+func (tx *Tx) revise(name string, def *definition) error {
+	if err := tx.made(def.class()); err != nil {
 		return err
 	}
+	if len(def.Indexes) > 0 { // the new marks no longer show a loss
+		lost, err := tx.hasLostRows(def.ref(name))
+		if lost {
+			err = tx.dropIndexes(name, def, anyIndex)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	def.Revision++
-	tx.OnCommit(func() { t.learnRevised(&def.revised) })
-	return errors.Join(tx.mark(def.ref(t.name)), tx.write(txn.Write{Key: definitionKey(t.name), Value: def.encode()}))
+	return errors.Join(tx.mark(def.ref(name)), tx.write(txn.Write{Key: definitionKey(name), Value: def.encode()}))
 }

@@ -30,6 +30,9 @@ type untypedTable struct {
 	cachedType reflect.Type
 
 	newest atomic.Pointer[revised] // that this handle has read; nil if it was not opened by NewTable
+
+	indexes []*index // that were passed to NewTable
+	upkeep  indexUpkeep
 }
 
 // A typedPointer is a *K or a *V of a table. A typedValue is a V.

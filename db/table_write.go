@@ -2,12 +2,7 @@
 
 package db
 
-import (
-	"fmt"
-	"reflect"
-
-	"github.com/banyan-go/banyan/db/internal/txn"
-)
+import "github.com/banyan-go/banyan/db/internal/txn"
 
 func (t *untypedTable) put(tx *Tx, key []byte, v typedValue) error {
 	r, err := t.revisedFor(tx, key)
@@ -18,7 +13,15 @@ func (t *untypedTable) put(tx *Tx, key []byte, v typedValue) error {
 	if err != nil {
 		return err
 	}
-	return tx.write(txn.Write{Key: key, Value: value})
+	return t.write(tx, r, txn.Write{Key: key, Value: value}, v)
+}
+
+// write writes or deletes a row. v is its new value.
+func (t *untypedTable) write(tx *Tx, r *revised, w txn.Write, v typedValue) error {
+	if t.isIndexed(r) {
+		return t.writeIndexed(tx, r, w, v)
+	}
+	return tx.write(w)
 }
 
 func (t *untypedTable) create(tx *Tx, key []byte, v typedValue) error {
@@ -27,16 +30,15 @@ func (t *untypedTable) create(tx *Tx, key []byte, v typedValue) error {
 		return err
 	}
 	if existing != nil {
-		k := reflect.New(t.keyType).Elem()
-		_, _ = t.key.cut(key[txn.PrefixLen:], k) // it has just been encoded
-		return fmt.Errorf("db: table %q, key %v: %w", t.name, k, ErrExists)
+		return t.rowError(key, ErrExists)
 	}
 	return t.put(tx, key, v)
 }
 
 func (t *untypedTable) delete(tx *Tx, key []byte) error {
-	if err := t.use(tx, key); err != nil {
+	r, err := t.revisedFor(tx, key)
+	if err != nil {
 		return err
 	}
-	return tx.write(txn.Write{Key: key, Delete: true})
+	return t.write(tx, r, txn.Write{Key: key, Delete: true}, nil)
 }

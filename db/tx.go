@@ -39,6 +39,8 @@ type Tx struct {
 	nested scope
 	undo   []overwritten // of the writes in nested
 
+	nonePending []uint32 // the indexes in which it has found no pending entry
+
 	work      attemptWork
 	submitted bool // its function has succeeded, and its commit has begun
 

@@ -12,11 +12,10 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -41,15 +40,10 @@ type index struct {
 	state    reflect.Type
 	evaluate func(state any) (value string, listed bool)
 	show     func(value string) string // of a unique one
-	function string                    // see functionName
+	function string                    // see indexing.FunctionName
 	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
 	kinds []*entityKind
 }
-
-const (
-	maxIndexes   = 16
-	maxIndexName = 64
-)
 
 // Index declares an index on one value of an entity's state, for range queries that return keys. It applies to
 // [Entities]. To list entities with their states in pages, use [IndexBy].
@@ -70,7 +64,7 @@ const (
 // only a few of many entities, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
-	x.function = functionName(reflect.ValueOf(of))
+	x.function = indexing.FunctionName(reflect.ValueOf(of))
 	x.evaluate = func(state any) (string, bool) {
 		v, listed := of(state.(S))
 		if !listed {
@@ -201,10 +195,10 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 	d := k.d
 	for i, x := range d.indexes {
 		switch {
-		case x.name == "" || len(x.name) > maxIndexName || strings.Contains(x.name, "\x00"):
-			err = fmt.Errorf("invalid name: use 1 to %d bytes of text", maxIndexName)
-		case i >= maxIndexes:
-			err = fmt.Errorf("a kind can have %d indexes", maxIndexes)
+		case indexing.CheckName(x.name) != nil:
+			err = indexing.CheckName(x.name)
+		case i >= indexing.MaxIndexes:
+			err = fmt.Errorf("a kind can have %d indexes", indexing.MaxIndexes)
 		case slices.ContainsFunc(d.indexes[:i], func(o *index) bool { return o.name == x.name }):
 			err = errors.New("the kind has another index of that name")
 		case slices.ContainsFunc(x.kinds, func(o *entityKind) bool { return o.d.name != d.name }):
@@ -239,14 +233,11 @@ func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err e
 
 func (x *index) entry(state any) (store.IndexEntry, error) {
 	e := store.IndexEntry{Index: x.id}
-	if p := guard.Call(func() { e.Value, e.Listed = x.evaluate(state) }); p != nil {
-		return e, fmt.Errorf("the function of index %q failed: %v", x.name, p.Value)
-	}
-	if len(e.Value) > store.MaxIndexValue {
-		return e, fmt.Errorf("the value for index %q has %d bytes, and the limit is %d: index a prefix or a hash",
-			x.name, len(e.Value), store.MaxIndexValue)
-	}
-	return e, nil
+	err := indexing.Evaluate(x.name, func() int {
+		e.Value, e.Listed = x.evaluate(state)
+		return len(e.Value)
+	})
+	return e, err
 }
 
 // completeIndexes saves the entries that the loaded record lacks. A state that cannot be indexed still starts, so that

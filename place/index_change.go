@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -118,7 +119,7 @@ func (l *localKind) generationOf(ctx context.Context, x *index) (int, error) {
 }
 
 func recordedGeneration(data []byte) int {
-	generation, _ := binary.Uvarint(data[min(len(data), functionIDSize):])
+	generation, _ := binary.Uvarint(data[min(len(data), indexing.FunctionIDSize):])
 	return int(generation)
 }
 

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -32,7 +33,7 @@ type Column[S any] struct {
 	columnType
 	value  func(S) string
 	filter func(S) bool
-	// function is the name of the user's: see functionName.
+	// function is the name of the user's: see indexing.FunctionName.
 	function string
 }
 
@@ -50,13 +51,13 @@ func Desc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, true)
 // Where returns a filter for [IndexBy]: the index includes only the entities for which listed returns true. A
 // filter does not affect the order, and does not count as a column in the prefix of [PageIndex.Page].
 func Where[S any](listed func(S) bool) Column[S] {
-	return Column[S]{filter: listed, function: functionName(reflect.ValueOf(listed))}
+	return Column[S]{filter: listed, function: indexing.FunctionName(reflect.ValueOf(listed))}
 }
 
 func columnOf[S any, V Sortable](of func(S) V, descending bool) Column[S] {
 	sort, _ := encodeColumn(reflect.ValueOf(*new(V)))
 	t := columnType{sort, descending}
-	return Column[S]{columnType: t, function: functionName(reflect.ValueOf(of)), value: func(state S) string {
+	return Column[S]{columnType: t, function: indexing.FunctionName(reflect.ValueOf(of)), value: func(state S) string {
 		v := reflect.ValueOf(of(state))
 		if v.CanFloat() && isNaN(v.Float()) {
 			panic("the value is NaN")

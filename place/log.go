@@ -12,6 +12,7 @@ import (
 	"unicode"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -120,8 +121,8 @@ func (l *logType) restores() bool {
 }
 
 func validName(name string) error {
-	if name == "" || len(name) > maxIndexName || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("invalid name: use 1 to %d bytes of text", maxIndexName)
+	if name == "" || len(name) > indexing.MaxName || strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("invalid name: use 1 to %d bytes of text", indexing.MaxName)
 	}
 	return nil
 }

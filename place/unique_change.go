@@ -5,16 +5,12 @@ package place
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"io"
-	"os"
-	"reflect"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -31,38 +27,10 @@ const (
 	maxSampleSize = 32 << 20
 	// sampleTime is how long the start of a node retries the samples of one kind.
 	sampleTime = 20 * time.Second
-	// executableHead is how much of the executable identifies it. The linker puts the build id there.
-	executableHead = 64 << 10
 )
 
-// executableID tells the executables of a service apart. It is empty if the file cannot be read.
-var executableID = sync.OnceValue(func() []byte {
-	path, err := os.Executable()
-	if err != nil {
-		return nil
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil
-	}
-	defer file.Close()
-	hash := sha256.New()
-	if _, err := io.Copy(hash, io.LimitReader(file, executableHead)); err != nil {
-		return nil
-	}
-	return hash.Sum(nil)
-})
-
-// functionName tells functions of one executable apart, as in a test that has two builds.
-func functionName(f reflect.Value) string { return runtime.FuncForPC(f.Pointer()).Name() }
-
-const functionIDSize = 16
-
 // functionID identifies the function of an index in this executable.
-func (x *index) functionID() []byte {
-	sum := sha256.Sum256(slices.Concat(executableID(), []byte(x.function)))
-	return sum[:functionIDSize]
-}
+func (x *index) functionID() []byte { return indexing.FunctionID(x.function) }
 
 // uniqueBuilds returns the functions of the kind's unique indexes for store.DB.RecordSchemas.
 func (l *localKind) uniqueBuilds(ctx context.Context) (builds []store.Build, _ error) {

@@ -18,11 +18,12 @@ var judges = pg.In[*Board](pg.Default, "judges")
 type Board struct {
 	store  *db.DB
 	scores *db.Table[string, int]
-	ranks  *db.Table[Rank, bool]
 	judged *db.Table[string, bool]
 }
 
-// Rank orders the players by their scores.
+var byScore = db.Index("score", func(_ string, score int) (int, bool) { return score, true })
+
+// Rank is a line of the leaderboard.
 type Rank struct {
 	Score  int
 	Player string
@@ -33,10 +34,9 @@ func openBoard(self *banyan.Self, storage db.Options) (*Board, error) {
 	if err != nil {
 		return nil, err
 	}
-	scores, errScores := db.NewTable[string, int](self, store, "scores")
-	ranks, errRanks := db.NewTable[Rank, bool](self, store, "ranks")
+	scores, errScores := db.NewTable[string, int](self, store, "scores", byScore)
 	judged, errJudged := db.NewTable[string, bool](self, store, "judged")
-	return &Board{store, scores, ranks, judged}, errors.Join(errScores, errRanks, errJudged)
+	return &Board{store, scores, judged}, errors.Join(errScores, errJudged)
 }
 
 func (b *Board) newJudge(_ context.Context, self *banyan.Self) (*Board, error) {
@@ -58,9 +58,7 @@ func (m Judge) Call(b *Board, self *banyan.Self) (banyan.Atom, error) {
 			return err
 		}
 		for name, p := range m.Players {
-			old, err := b.scores.Get(tx, name)
-			err = errors.Join(err, b.ranks.Delete(tx, Rank{old, name}), b.ranks.Put(tx, Rank{old + p.Score, name}, true))
-			if err := errors.Join(err, b.scores.Put(tx, name, old+p.Score)); err != nil {
+			if err := db.Add(tx, b.scores, name, p.Score); err != nil {
 				return err
 			}
 		}
@@ -72,11 +70,11 @@ func (m Judge) Call(b *Board, self *banyan.Self) (banyan.Atom, error) {
 func (b *Board) top(ctx context.Context, n int) (top []Rank, err error) {
 	err = b.store.View(ctx, func(tx *db.Tx) error {
 		top = nil
-		for row, err := range b.ranks.Backward(tx, db.Range[Rank]{}) {
+		for row, err := range byScore.Backward(tx, db.Range[int]{}) {
 			if err != nil || len(top) >= n {
 				return err
 			}
-			top = append(top, row.Key)
+			top = append(top, Rank{row.Value, row.Key})
 		}
 		return nil
 	})
@@ -88,18 +86,13 @@ type Standing struct{ Score, Place int }
 
 func (b *Board) standing(ctx context.Context, player string) (s Standing, err error) {
 	err = b.store.View(ctx, func(tx *db.Tx) (err error) {
-		s.Place = 1
 		s.Score, err = b.scores.Get(tx, player)
 		if err != nil {
 			return err
 		}
-		for _, err := range b.ranks.All(tx, db.Range[Rank]{From: &Rank{Score: s.Score + 1}}) {
-			if err != nil {
-				return err
-			}
-			s.Place++
-		}
-		return nil
+		better, err := byScore.CountRange(tx, db.Range[int]{From: new(s.Score + 1)})
+		s.Place = better + 1
+		return err
 	})
 	return s, err
 }

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+func (t *untypedTable) isIndexed(r *revised) bool { return len(t.indexes) > 0 || len(r.Indexes) > 0 }
+
+// writeIndexed writes or deletes a row together with its entries. It writes nothing if an index refuses the value.
+func (t *untypedTable) writeIndexed(tx *Tx, r *revised, w txn.Write, v typedValue) error {
+	if tx.readOnly || tx.nested.readOnly {
+		return ErrReadOnly
+	}
+	t.upkeep.startIfDue(t)
+	values, err := t.valuesOf(w, v)
+	if err != nil {
+		return t.rowError(w.Key, err)
+	}
+	for _, x := range t.indexes {
+		if x.unique && !values[x].isZero() {
+			if err := t.checkUnique(tx, r, x, w.Key, values[x]); err != nil {
+				return err
+			}
+		}
+	}
+	writes := []txn.Write{w}
+	for i := range r.Indexes {
+		s := &r.Indexes[i]
+		keys := t.keysOf(s)
+		var entry []byte
+		if x := t.functionFor(s); x != nil {
+			entry = keys.entry(values[x], w.Key)
+		} else if !w.Delete {
+			entry = keys.pending(w.Key)
+		}
+		if writes, err = keys.appendMove(tx, writes, w.Key, entry); err != nil {
+			return err
+		}
+	}
+	return tx.writeAll(writes)
+}
+
+func (tx *Tx) writeAll(writes []txn.Write) error {
+	for _, w := range writes {
+		if err := tx.write(w); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// valuesOf runs the functions of the declared indexes on the row that w writes.
+func (t *untypedTable) valuesOf(w txn.Write, v typedValue) (map[*index]indexValue, error) {
+	if w.Delete {
+		return nil, nil
+	}
+	k, err := t.decodeKey(w.Key)
+	if err != nil {
+		return nil, err
+	}
+	value := reflect.New(t.valueType)
+	if v != nil {
+		value.Elem().Set(reflect.ValueOf(v))
+	}
+	values := make(map[*index]indexValue, len(t.indexes))
+	for _, x := range t.indexes {
+		if values[x], err = x.valueOf(k, value.Interface()); err != nil {
+			return nil, err
+		}
+	}
+	return values, nil
+}
+
+// appendMove appends the writes that replace the entry of a row, or with nil remove it. A row whose unique value
+// belongs to another row becomes pending, which keeps both visible.
+func (k indexKeys) appendMove(tx *Tx, writes []txn.Write, row, entry []byte) ([]txn.Write, error) {
+	record := k.record(row)
+	old, _, err := tx.get(record)
+	if err != nil || bytes.Equal(old, entry) {
+		return writes, err
+	}
+	if k.unique && entry != nil && !isPending(entry) {
+		owner, taken, err := tx.get(entry)
+		if err != nil {
+			return writes, err
+		}
+		if taken && !bytes.Equal(owner, row) {
+			entry = k.pending(row)
+		}
+	}
+	if old != nil && !bytes.Equal(old, entry) {
+		writes = append(writes, txn.Write{Key: bytes.Clone(old), Delete: true})
+	}
+	if entry == nil {
+		return append(writes, txn.Write{Key: record, Delete: true}), nil
+	}
+	writes = append(writes, txn.Write{Key: record, Value: entry})
+	if isPending(entry) {
+		tx.nonePending = nil
+		return append(writes, k.pendingWrite(row)), nil
+	}
+	return append(writes, txn.Write{Key: entry, Value: row}), nil
+}
+
+func (k indexKeys) pendingWrite(row []byte) txn.Write {
+	return txn.Write{Key: k.pending(row), Value: binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()))}
+}
+
+// checkUnique returns an error if a row is to take a value that another one has. A row may keep its value in any case.
+func (t *untypedTable) checkUnique(tx *Tx, r *revised, x *index, key []byte, value indexValue) error {
+	if kept, err := t.hasValue(tx, r, x, key, value); kept || err != nil {
+		return err
+	}
+	var owner indexedRow
+	q := indexQuery{values: valueSpan{from: value, only: true}, lenient: true}
+	err := t.queryIndex(tx, x, q, func(r indexedRow) bool {
+		owner = r
+		return false
+	})
+	if err != nil || owner.key == nil {
+		return err
+	}
+	return t.rowError(key, fmt.Errorf("%w in unique index %q: the row with the key %s has the same value",
+		ErrExists, x.name, t.keyText(owner.key)))
+}
+
+// hasValue reports whether a row has a value before it is written.
+func (t *untypedTable) hasValue(tx *Tx, r *revised, x *index, key []byte, value indexValue) (bool, error) {
+	if s := r.usable(x); s != nil {
+		keys := t.keysOf(s)
+		entry, _, err := tx.get(keys.record(key))
+		if err != nil || !isPending(entry) {
+			return bytes.Equal(entry, keys.entry(value, key)), err
+		}
+	}
+	row, err := t.readIndexed(tx, key)
+	if err != nil || row.v == nil {
+		return false, err
+	}
+	old, err := x.valueOf(row.k, row.v)
+	return err == nil && bytes.Equal(old.bytes, value.bytes), nil // the write may correct what the function rejects
+}
+
+func (t *untypedTable) decodeKey(key []byte) (typedPointer, error) {
+	k := reflect.New(t.keyType)
+	_, err := t.key.cut(key[txn.PrefixLen:], k.Elem())
+	return k.Interface(), err
+}
+
+// keyText formats a stored key for an error.
+func (t *untypedTable) keyText(key []byte) string {
+	k, err := t.decodeKey(key)
+	if err != nil {
+		return fmt.Sprintf("%x", key[txn.PrefixLen:])
+	}
+	return fmt.Sprint(reflect.ValueOf(k).Elem())
+}
+
+func (t *untypedTable) rowError(key []byte, err error) error {
+	return fmt.Errorf("db: table %q, key %s: %w", t.name, t.keyText(key), err)
+}
