@@ -19,6 +19,7 @@ import (
 func setVersion(t *testing.T, d *DB, version int) {
 	t.Helper()
 	update(t, d, func(tx *Tx) error { return versionTable.Put(tx, versionKey, versionRow{Now: version}) })
+	databaseOf(d).knownVersion.Store(int32(version))
 }
 
 // A backup names the version of its database, so that a build which cannot read that refuses it.

@@ -156,20 +156,6 @@ func (s *server) prepare(ctx context.Context) (id uint64, err error) {
 	}
 }
 
-// checkVersion records the version of a new database, and refuses one of a newer build.
-func (s *server) checkVersion(ctx context.Context) error {
-	return untilSettled(ctx, s.db, func(tx *Tx) error {
-		row, ok, err := versionTable.Lookup(tx, versionKey)
-		switch {
-		case err != nil || ok && row.Now == newestVersion:
-			return err
-		case ok:
-			return fmt.Errorf("%w: %s has version %d, and this build reads %d", ErrOldBuild, s.engine.Name(), row.Now, newestVersion)
-		}
-		return errors.Join(versionTable.Put(tx, versionKey, versionRow{Now: newestVersion}), raiseTokens(tx, time.Now()))
-	})
-}
-
 // untilSettled repeats an idempotent transaction until it has a definite result, or ctx is done.
 func untilSettled(ctx context.Context, d *database, fn func(*Tx) error) error {
 	for attempt := 0; ; attempt++ {

@@ -118,6 +118,7 @@ func (l *serverLeases) start(ctx context.Context) error {
 	l.work.Go(l.announce)
 	l.work.Go(l.forgetSessions)
 	l.work.Go(l.confirmAdopted)
+	l.work.Go(l.awaitUpgrade)
 	if _, _, err := l.Wait(ctx); err != nil {
 		return errors.Join(err, l.trouble())
 	}
@@ -259,6 +260,9 @@ func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
 		return err
 	}
 	if err := l.s.db.update(ctx, func(tx *Tx) error {
+		if err := l.s.tellBuild(tx, id); err != nil {
+			return err
+		}
 		if err := addTokenStep(tx, offset, unused); err != nil {
 			return err
 		}

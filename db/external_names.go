@@ -114,6 +114,11 @@ func (l *serverLeases) load(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if d.version() < newestVersion { // an upgrade also writes the tokens, which causes a load
+			if err := l.s.readVersion(tx); err != nil {
+				return err
+			}
+		}
 		v := tx.parts[txn.MetaGroup].view
 		if err := inView(ctx, livesTable, v, func(r Row[uint64, liveness.Row], _ uint64) { lives[r.Key] = r.Value }); err != nil {
 			return err
@@ -173,7 +178,7 @@ func (l *serverLeases) bury(ctx context.Context) error {
 	if len(ended) > 2*keptLives {
 		errs = append(errs, l.s.db.update(ctx, func(tx *Tx) (err error) {
 			for _, id := range ended[:len(ended)-keptLives] {
-				err = errors.Join(err, livesTable.Delete(tx, id))
+				err = errors.Join(err, livesTable.Delete(tx, id), buildsTable.Delete(tx, id))
 			}
 			return err
 		}))

@@ -305,7 +305,7 @@ func (m readingJoinCall) Call(d *rpcServer, self *banyan.Self) (joinAnswer, erro
 		if d.m.db.server != nil {
 			return a, ErrOtherDatabase
 		}
-		if v := d.m.db.version(); m.Reads < v {
+		if v := d.m.db.versionHere().Now; m.Reads < v {
 			return a, fmt.Errorf("db: %w: %s reads version %d, and database %s has %d: update it", ErrOldBuild, m.Name, m.Reads, databaseName(d.m.cluster), v)
 		}
 		number, rows, err := d.m.db.enter(ctx, m.Name, m.Store)

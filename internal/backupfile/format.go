@@ -26,7 +26,7 @@ const (
 	fullWords      = "banyan db backup"
 	incrementWords = "banyan db change"
 
-	newestVersion = 3
+	newestVersion = 4
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
