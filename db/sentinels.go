@@ -11,6 +11,7 @@ func init() {
 	sentinel.Name("db.ErrDamaged", ErrDamaged)
 	sentinel.Name("db.ErrDead", ErrDead)
 	sentinel.Name("db.ErrFormat", ErrFormat)
+	sentinel.Name("db.ErrIndexIncomplete", ErrIndexIncomplete)
 	sentinel.Name("db.ErrLeft", ErrLeft)
 	sentinel.Name("db.ErrNameTaken", ErrNameTaken)
 	sentinel.Name("db.ErrNoName", ErrNoName)

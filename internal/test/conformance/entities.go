@@ -25,7 +25,8 @@ func Run(t *testing.T, b Backend) {
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *Cluster)
-	}{{"tables", testTables}, {"schema", testSchema}, {"serializable", testSerializable}, {"reread", testReread},
+	}{{"tables", testTables}, {"table indexes", testTableIndexes},
+		{"schema", testSchema}, {"serializable", testSerializable}, {"reread", testReread},
 		{"nested", testNestedUpdates}, {"dropped", testDroppedTable},
 		{"names", testNames}} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c) })
