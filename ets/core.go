@@ -21,9 +21,9 @@ type directory[K comparable, V any] interface {
 	full(b *block[K, V]) bool
 	split(b *block[K, V], new K)
 	sparse(b *block[K, V]) bool
-	neighbour(b *block[K, V]) *block[K, V]
-	join(b, n *block[K, V]) bool              // false if they are too large for one
-	within(parts []frozenPart[K, V], k K) int // of a snapshot
+	neighbours(b *block[K, V]) [2]*block[K, V] // that b could be joined with; either may be nil
+	join(b, n *block[K, V]) *block[K, V]       // nil if they are too large for one
+	within(parts []frozenPart[K, V], k K) int  // of a snapshot
 	clear(epoch uint64)
 }
 
@@ -49,6 +49,7 @@ type core[K comparable, V any] struct {
 	pages     sync.Pool
 	bag       *bagHooks[V] // nil: one row per key
 	sweeping  atomic.Bool  // by the keeper's word
+	untidy    atomic.Bool  // a join was skipped because a lock was taken; the next sweep makes up for it
 	identity  uint64       // see getPage
 }
 
@@ -221,12 +222,22 @@ func (c *core[K, V]) reshape(f func()) {
 	f()
 }
 
-// unlockSmaller ends a removal. A block with few rows is joined with its neighbour, if both are free.
+// unlockSmaller ends a removal. A block with few rows is joined with its neighbours.
 func (c *core[K, V]) unlockSmaller(b *block[K, V]) {
-	if c.dir.sparse(b) && c.structure.TryLock() {
+	if c.dir.sparse(b) && c.tryForJoin(&c.structure) {
 		c.reshape(func() { c.join(b) })
 	}
 	b.mu.Unlock()
+}
+
+// tryForJoin takes a lock if it is free. Otherwise it leaves the join to the sweep, because no write may ever come to
+// an empty block again.
+func (c *core[K, V]) tryForJoin(lock interface{ TryLock() bool }) bool {
+	if lock.TryLock() {
+		return true
+	}
+	c.untidy.Store(true)
+	return false
 }
 
 // split may be called again for what comes out of it: a block that could not be split for a while is larger than two.
@@ -236,17 +247,46 @@ func (c *core[K, V]) split(b *block[K, V], k K) {
 	c.stats.splits.Add(1)
 }
 
+// join joins the sparse block b with a neighbour, and the result with the next one for as long as it is sparse. So no
+// two neighbours stay sparse, and the number of blocks is bounded by the number of rows. With the structure and b locked.
 func (c *core[K, V]) join(b *block[K, V]) {
-	n := c.dir.neighbour(b)
-	if n == nil || !n.mu.TryLock() {
-		return
+	for joined := c.joinOnce(b); joined != nil && c.tryForJoin(&joined.mu); {
+		joined = c.joinAgain(joined)
 	}
+}
+
+// joinAgain unlocks b, also if a comparison panics.
+func (c *core[K, V]) joinAgain(b *block[K, V]) *block[K, V] {
+	defer b.mu.Unlock()
+	if !c.dir.sparse(b) {
+		return nil
+	}
+	return c.joinOnce(b)
+}
+
+// joinOnce returns the block that has replaced b and a neighbour, or nil.
+func (c *core[K, V]) joinOnce(b *block[K, V]) *block[K, V] {
+	for _, n := range c.dir.neighbours(b) {
+		if n == nil || !c.tryForJoin(&n.mu) {
+			continue
+		}
+		if joined := c.joinWith(b, n); joined != nil {
+			return joined
+		}
+	}
+	return nil
+}
+
+// joinWith unlocks n, also if a comparison panics.
+func (c *core[K, V]) joinWith(b, n *block[K, V]) *block[K, V] {
 	defer n.mu.Unlock()
-	if c.dir.join(b, n) {
+	joined := c.dir.join(b, n)
+	if joined != nil {
 		c.bury(b)
 		c.bury(n)
 		c.stats.joins.Add(1)
 	}
+	return joined
 }
 
 // bury ends a block whose successors are in the directory, and keeps what it counted.

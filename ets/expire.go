@@ -117,7 +117,7 @@ func (c *core[K, V]) gaveUp(why Why, list []row[K, V]) {
 // sweepSoon sweeps on a goroutine of its own, one at a time: the table may have a function of the user's that stands
 // still with a block locked, which is nothing to other tables.
 func (c *core[K, V]) sweepSoon() {
-	if !c.timed.Load() || !c.sweeping.CompareAndSwap(false, true) {
+	if !c.timed.Load() && !c.untidy.Load() || !c.sweeping.CompareAndSwap(false, true) {
 		return
 	}
 	go func() {
@@ -129,11 +129,9 @@ func (c *core[K, V]) sweepSoon() {
 	}()
 }
 
-// sweep removes the rows that have expired, block by block.
+// sweep removes the rows that have expired and joins sparse blocks, block by block.
 func (c *core[K, V]) sweep() {
-	if !c.timed.Load() {
-		return
-	}
+	c.untidy.Store(false)
 	for at := (cursor[K]{}); !at.end; {
 		if next, out, alive := c.sweepBlock(c.dir.at(at)); alive {
 			at = next
@@ -147,7 +145,7 @@ func (c *core[K, V]) sweep() {
 func (c *core[K, V]) sweepBlock(b *block[K, V]) (next cursor[K], out []row[K, V], alive bool) {
 	b.mu.Lock()
 	defer func() {
-		if len(out) > 0 {
+		if alive {
 			c.unlockSmaller(b)
 		} else {
 			b.mu.Unlock()

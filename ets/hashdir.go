@@ -20,6 +20,8 @@ const (
 type hashDir[K comparable, V any] struct {
 	hash  func(K) uint64
 	index atomic.Pointer[hashIndex[K, V]] // copy on write, under the table's structure lock
+	// pairs counts, for each depth, the splits into that depth that no join has undone. Under the structure lock.
+	pairs [hashDeepest + 1]int
 }
 
 // hashIndex is never changed but for entries of a block that is being replaced. Invariant: blocks[i] has the prefix i in its
@@ -41,6 +43,7 @@ func (d *hashDir[K, V]) clear(epoch uint64) {
 	for i := range x.blocks {
 		x.blocks[i].Store(d.block(uint64(i)<<x.shift, hashDepth, 0, epoch))
 	}
+	clear(d.pairs[:])
 	d.index.Store(x)
 }
 
@@ -100,6 +103,7 @@ func (d *hashDir[K, V]) split(b *block[K, V], _ K) {
 	}
 	x.put(half[0])
 	x.put(half[1])
+	d.pairs[b.depth+1]++
 	d.index.Store(x)
 }
 
@@ -111,20 +115,28 @@ func (x *hashIndex[K, V]) doubled() *hashIndex[K, V] {
 	return y
 }
 
-// neighbour is the block that b could be joined with.
-func (d *hashDir[K, V]) neighbour(b *block[K, V]) *block[K, V] {
-	x := d.index.Load()
-	n := x.blocks[(b.prefix^1<<(64-b.depth))>>x.shift].Load()
-	if n.depth != b.depth {
-		return nil
+// halved is for an index whose last bit no block depends on.
+func (x *hashIndex[K, V]) halved() *hashIndex[K, V] {
+	y := &hashIndex[K, V]{shift: x.shift + 1, blocks: make([]atomic.Pointer[block[K, V]], len(x.blocks)/2)}
+	for i := range y.blocks {
+		y.blocks[i].Store(x.blocks[2*i].Load())
 	}
-	return n
+	return y
+}
+
+// neighbours has the block whose prefix differs from that of b in the last bit, unless that one has been split.
+func (d *hashDir[K, V]) neighbours(b *block[K, V]) (list [2]*block[K, V]) {
+	x := d.index.Load()
+	if n := x.blocks[(b.prefix^1<<(64-b.depth))>>x.shift].Load(); n.depth == b.depth {
+		list[0] = n
+	}
+	return list
 }
 
 // join puts one block in the place of two. With the structure and both locked.
-func (d *hashDir[K, V]) join(b, n *block[K, V]) bool {
+func (d *hashDir[K, V]) join(b, n *block[K, V]) *block[K, V] {
 	if b.rows.count()+n.rows.count() > hashMost/2 {
-		return false
+		return nil
 	}
 	both := d.block(b.prefix&n.prefix, b.depth-1, b.rows.count()+n.rows.count(), b.epoch)
 	for _, from := range []*block[K, V]{b, n} {
@@ -134,8 +146,13 @@ func (d *hashDir[K, V]) join(b, n *block[K, V]) bool {
 			return true
 		})
 	}
-	d.index.Load().put(both)
-	return true
+	x := d.index.Load()
+	x.put(both)
+	d.pairs[b.depth]--
+	if 64-b.depth == x.shift && d.pairs[b.depth] == 0 {
+		d.index.Store(x.halved())
+	}
+	return both
 }
 
 func (d *hashDir[K, V]) at(c cursor[K]) *block[K, V] {

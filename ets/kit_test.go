@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"runtime"
 	"testing"
 
 	"github.com/banyan-go/banyan"
@@ -57,6 +58,10 @@ func newInts(t testing.TB, opts ...Option) *OrderedSet[int, int] {
 // audit checks what must hold for the blocks of a table whatever happened to it.
 func audit[K comparable, V any](t testing.TB, c *core[K, V]) {
 	t.Helper()
+	for !c.sweeping.CompareAndSwap(false, true) { // a sweep locks and joins blocks
+		runtime.Gosched()
+	}
+	defer c.sweeping.Store(false)
 	n, blocks := 0, 0
 	for at := (cursor[K]{}); !at.end; {
 		b := c.dir.at(at)

@@ -133,18 +133,14 @@ func (d *treeDir[K, V]) split(b *block[K, V], new K) {
 	d.replace(b, 1, left, right)
 }
 
-// neighbour is the block behind b, or else the one before.
-func (d *treeDir[K, V]) neighbour(b *block[K, V]) *block[K, V] {
-	if n := d.after(b); n != nil {
-		return n
-	}
-	return d.before(b)
+func (d *treeDir[K, V]) neighbours(b *block[K, V]) [2]*block[K, V] {
+	return [2]*block[K, V]{d.before(b), d.after(b)}
 }
 
 // join puts one block in the place of two neighbours. With the structure and both locked.
-func (d *treeDir[K, V]) join(b, n *block[K, V]) bool {
+func (d *treeDir[K, V]) join(b, n *block[K, V]) *block[K, V] {
 	if b.rows.count()+n.rows.count() > treeMost*3/4 {
-		return false
+		return nil
 	}
 	if d.after(b) != n {
 		b, n = n, b
@@ -161,7 +157,7 @@ func (d *treeDir[K, V]) join(b, n *block[K, V]) bool {
 		}
 	}
 	d.replace(b, 2, both)
-	return true
+	return both
 }
 
 // replace puts blocks in the place of b and the n-1 that follow it: one new chunk, or two when it has grown too long, and a
