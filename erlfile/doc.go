@@ -28,6 +28,20 @@
 //		fmt.Println(row.Table.Name, etf.Format(row.Tuple))
 //	}
 //
+// # Dump a table that is in use
+//
+// ets:tab2file does not stop writers, so a file may have more or fewer rows than its header counts. With the option
+// {extended_info, [object_count]} the file has an end marker, and any such dump is read. Without it, a file with more
+// rows is read, but one with fewer looks like a truncated one and fails with [ErrFewerRows]. If you know that it is
+// complete, read it with [Rows]:
+//
+//	for row, err := range erlfile.Rows(file) {
+//		if errors.Is(err, erlfile.ErrFewerRows) {
+//			break // it follows the last row
+//		}
+//		...
+//	}
+//
 // # Check a Mnesia backup
 //
 // Compare the count that Import returns with mnesia:table_info(Table, size). A backup has no end marker, so one

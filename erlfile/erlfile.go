@@ -21,6 +21,11 @@ import (
 // ErrFormat is returned when a file is damaged, incomplete or in another format.
 var ErrFormat = errors.New("invalid file")
 
+// ErrFewerRows is returned, along with [ErrFormat], for a file of ets:tab2file that has fewer rows than its table had
+// when the dump began. Either rows were deleted during the dump, or the file was truncated between two rows. Without
+// the option extended_info, nothing in the file says which. [Rows] yields all rows before this error.
+var ErrFewerRows = errors.New("fewer rows than the header counts")
+
 // Table describes a table in a file.
 type Table struct {
 	Name etf.Atom
@@ -210,13 +215,19 @@ func (r *reader) readETS(header etf.Tuple, visit func(Row) error) error {
 		return r.damaged("the header has no valid keypos")
 	}
 	r.tables[table.Name] = table
+	// The size is taken before the rows are read, and the table is not locked meanwhile.
+	size, ok := property(header, "size").(int)
+	if !ok {
+		return r.damaged("the header has no valid size")
+	}
 	extended, _ := property(header, "extended_info").(etf.List)
 	for count := 0; ; count++ {
 		t, err := r.term()
 		switch {
-		case err == io.EOF && len(extended) == 0 && !etf.Equal(property(header, "size"), count):
-			return fmt.Errorf("%w: it has %d rows, and its header says %v: it is truncated, or the table changed while it was "+
-				"written; write it again with {extended_info, [object_count]}", ErrFormat, count, property(header, "size"))
+		case err == io.EOF && len(extended) == 0 && count < size:
+			return fmt.Errorf("%w: %w (%d of %d): it is truncated, or rows were deleted during the dump; if the copy is "+
+				"complete, read it with erlfile.Rows and ignore ErrFewerRows, or else write it again with "+
+				"{extended_info, [object_count]}", ErrFormat, ErrFewerRows, count, size)
 		case err == io.EOF && len(extended) == 0:
 			return nil
 		case err != nil:

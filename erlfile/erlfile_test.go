@@ -116,3 +116,31 @@ func FuzzRows(f *testing.F) {
 		}
 	})
 }
+
+// The files are those of testdata/live.escript. The counts are what ets:file2tab reads from them.
+func TestDumpsOfLiveTables(t *testing.T) {
+	for name, want := range map[string]int{"inserts.tab": 335, "deletes-counted.tab": 256, "deletes-md5.tab": 200} {
+		if n, err := erlfile.Import(releases[0]+name, "live", func(erlfile.Row) error { return nil }); n != want || err != nil {
+			t.Errorf("%s: %d of %d rows: %v", name, n, want, err)
+		}
+	}
+	const uncounted = "deletes.tab" // it looks like a truncated file
+	if _, err := erlfile.Import(releases[0]+uncounted, "live", nil); !errors.Is(err, erlfile.ErrFewerRows) {
+		t.Errorf("%s: %v", uncounted, err)
+	}
+	data, err := os.ReadFile(releases[0] + uncounted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 0
+	for _, err := range erlfile.Rows(bytes.NewReader(data)) {
+		if err == nil {
+			n++
+		} else if !errors.Is(err, erlfile.ErrFewerRows) {
+			t.Error(err)
+		}
+	}
+	if n != 268 {
+		t.Errorf("%s: Rows yields %d rows", uncounted, n)
+	}
+}
