@@ -59,7 +59,7 @@ func createBag[K comparable, V any](by banyan.Spawner, name banyan.Atom, kind st
 }
 
 func bagTableOf[K comparable, V any](c *core[K, objects[V]], i *info) bagTable[K, V] {
-	return bagTable[K, V]{bagReaderOf(c, i), i.writePass(), false}
+	return bagTable[K, V]{bagReaderOf(c, i), i.writePass()}
 }
 
 func bagReaderOf[K comparable, V any](c *core[K, objects[V]], i *info) BagReader[K, V] {

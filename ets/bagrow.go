@@ -15,6 +15,32 @@ type objects[V any] struct {
 	// places is where a value stands, for a bag whose key has many; nil for few, and in a duplicate bag. Only writers use it,
 	// under the lock of the newest list's block.
 	places any // map[V]int
+	// stored is contents.stored for the values of list, and nil if there are none. Like list, it is only appended to.
+	stored *[]storedValue
+}
+
+// storedValue is an encoding that the value at an index was loaded from. A Bag has several for one value if they differ
+// only in fields that this build does not know.
+type storedValue struct {
+	index int
+	data  string
+}
+
+func (o objects[V]) allStored() []storedValue {
+	if o.stored == nil {
+		return nil
+	}
+	return *o.stored
+}
+
+func (o objects[V]) withStored(s storedValue) objects[V] {
+	o.stored = new(append(o.allStored(), s))
+	return o
+}
+
+func (o objects[V]) appended(v V) objects[V] {
+	o.list = append(o.list, v)
+	return o
 }
 
 // bagFew is up to how many values a bag looks for a double one by one.
@@ -78,11 +104,19 @@ func without[V any](o objects[V], out func(V) bool) (objects[V], int) {
 	if i < 0 {
 		return o, 0
 	}
-	list := slices.Clone(o.list[:i])
-	for _, v := range o.list[i+1:] {
-		if !out(v) {
-			list = append(list, v)
+	rest := objects[V]{list: slices.Clone(o.list[:i])}
+	var removed []int // indexes, if o has stored values
+	for j := i; j < len(o.list); j++ {
+		if j > i && !out(o.list[j]) {
+			rest.list = append(rest.list, o.list[j])
+		} else if o.stored != nil {
+			removed = append(removed, j)
 		}
 	}
-	return objects[V]{list: list}, len(o.list) - len(list)
+	for _, s := range o.allStored() {
+		if earlier, gone := slices.BinarySearch(removed, s.index); !gone {
+			rest = rest.withStored(storedValue{s.index - earlier, s.data})
+		}
+	}
+	return rest, len(o.list) - len(rest.list)
 }

@@ -12,8 +12,7 @@ import (
 // bagTable is what both kinds of bags have.
 type bagTable[K comparable, V any] struct {
 	BagReader[K, V]
-	write   pass
-	loading bool // see Table
+	write pass
 }
 
 // ReadOnly gives a handle that can only read.
@@ -21,7 +20,7 @@ func (t bagTable[K, V]) ReadOnly() BagReader[K, V] { return t.BagReader }
 
 // rows is the bag as a table with one row per key.
 func (t bagTable[K, V]) rows() Table[K, objects[V]] {
-	return Table[K, objects[V]]{t.r, t.write, t.loading}
+	return Table[K, objects[V]]{t.r, t.write, false}
 }
 
 // change replaces the values of a key at one moment; f reports whether it changed anything.
@@ -41,7 +40,7 @@ func (t bagTable[K, V]) change(op string, k K, f func(o objects[V]) (objects[V],
 			c.remove(b, k)
 			return held, nil
 		}
-		if held, err = c.put(b, k, o, c.ttl, held); err == nil {
+		if held, err = c.put(b, k, o, c.afterChange(b, k), held); err == nil {
 			c.bag.objects.Add(int64(len(o.list) - len(old.list)))
 		}
 		return held, err
@@ -83,8 +82,8 @@ func (t bagTable[K, V]) SetHeir(self *banyan.Self, heir banyan.PID, data any) er
 	return t.rows().SetHeir(self, heir, data)
 }
 
-// Expire lets a key, with all its values, expire that long from now, unless it is written again. It reports whether the key
-// is there.
+// Expire makes a key expire with all its values, see [Table.Expire]. The key keeps that deadline when values are added
+// or removed.
 func (t bagTable[K, V]) Expire(k K, after time.Duration) (bool, error) {
 	return t.rows().Expire(k, after)
 }
@@ -120,7 +119,6 @@ func (t *DuplicateBag[K, V]) Insert(k K, v V) error {
 		return opError("insert", t.Name(), err)
 	}
 	return t.change("insert", k, func(o objects[V]) (objects[V], bool) {
-		o.list = append(o.list, v)
-		return o, true
+		return o.appended(v), true
 	})
 }

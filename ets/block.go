@@ -12,27 +12,35 @@ import (
 // block is a part of a table with a lock of its own: the keys whose hash begins with some bits, or a range of keys. A block
 // never moves: when it is split or joined it dies, and others take its place in the directory.
 type block[K comparable, V any] struct {
-	mu   sync.RWMutex
-	rows rows[K, V]
+	mu sync.RWMutex
+	contents[K, V]
 
 	// epoch is that of the last write or snapshot here; saved are the rows that a snapshot under way has not taken yet.
 	// Invariant: saved != nil only while the table's structure is locked by a snapshot.
 	epoch uint64
-	saved rows[K, V]
+	saved *contents[K, V]
 	// shared: a snapshot holds rows as well, so the next writer makes itself a copy.
 	shared bool
 	dead   bool
 	stripe uint8
 	writes uint64
 
-	// due is when rows expire, on the table's clock; nil without expiry. prints are what rows looked like, in debug mode.
-	due    *perKey[K, int64]
+	// prints are what rows looked like, in debug mode.
 	prints *perKey[K, uint64]
 
 	// Where it stands in the directory; fixed.
 	prefix uint64 // hashed: the first bits, on the left
 	depth  uint8  // hashed: how many
 	low    K      // ordered: no key is below it, but in the first block
+}
+
+// contents is what a snapshot takes from a block. Invariant: each key of due and stored has a row.
+type contents[K comparable, V any] struct {
+	rows rows[K, V]
+	due  *perKey[K, expiry] // nil if no row has had one
+	// stored has the encoding that a row was loaded from, if that has fields that this build does not know. It stays
+	// until the row is removed, and Save takes those fields from it. A bag has them in its objects.
+	stored *perKey[K, string]
 }
 
 // own makes the rows safe to write to, by the rule of epochs: a snapshot raises the table's epoch, then goes round the
@@ -42,11 +50,11 @@ type block[K comparable, V any] struct {
 func (b *block[K, V]) own(now uint64) (copied bool) {
 	switch {
 	case b.epoch < now:
-		b.saved = b.rows
+		b.saved = new(b.contents)
 	case !b.shared:
 		return false
 	}
-	b.rows = b.rows.clone()
+	b.contents = contents[K, V]{b.rows.clone(), b.due.clone(), b.stored.clone()}
 	b.epoch, b.shared = now, false
 	return true
 }
@@ -79,12 +87,12 @@ func (b *block[K, V]) readSoon() bool {
 }
 
 // freeze gives a snapshot its rows. With mu held.
-func (b *block[K, V]) freeze(now uint64) rows[K, V] {
+func (b *block[K, V]) freeze(now uint64) contents[K, V] {
 	if b.epoch < now || b.saved == nil {
 		b.epoch, b.shared, b.saved = now, true, nil // a snapshot that was broken off may have left some
-		return b.rows
+		return b.contents
 	}
-	r := b.saved
+	r := *b.saved
 	b.saved = nil
 	return r
 }
@@ -92,7 +100,7 @@ func (b *block[K, V]) freeze(now uint64) rows[K, V] {
 // bury ends the block; whoever waits for its lock looks the key up again. With mu held.
 func (b *block[K, V]) bury() {
 	b.dead = true
-	b.rows, b.saved, b.due, b.prints = nil, nil, nil, nil
+	b.contents, b.saved, b.prints = contents[K, V]{}, nil, nil
 }
 
 const stripes = 16

@@ -2,19 +2,17 @@
 
 package ets
 
-import "time"
-
 // Compute reads, changes and writes one row at one moment: f gets what is there and gives what is to be there; with keep
 // false the row is deleted. It gives what f gave. Nobody else reads or writes that part of the table meanwhile, so f must be
 // short, must not use the table, and must not keep what it gets. f is called once. If it panics the row stays as it is.
 //
-// The row's expiry is reset to the table's [TTL]. In a table without one, a row of InsertFor becomes permanent.
+// A deadline from InsertFor or Expire is kept. For any other row, the table's [TTL] starts again.
 func (t Table[K, V]) Compute(k K, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
-	return computeRow(t, "compute", k, t.core.ttl, false, f)
+	return computeRow(t, "compute", k, false, f)
 }
 
 // computeRow is Compute; mustExist leaves a key alone that has no row.
-func computeRow[K comparable, V any](t Table[K, V], op string, k K, ttl time.Duration, mustExist bool, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
+func computeRow[K comparable, V any](t Table[K, V], op string, k K, mustExist bool, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
 	if !t.write.ok() {
 		return v, false, t.info.void(op)
 	}
@@ -48,7 +46,7 @@ func computeRow[K comparable, V any](t Table[K, V], op string, k K, ttl time.Dur
 			c.remove(b, k)
 			return held, nil
 		}
-		held, err = c.put(b, k, own, ttl, held)
+		held, err = c.put(b, k, own, c.afterChange(b, k), held)
 		kept = err == nil
 		return held, err
 	})
@@ -69,9 +67,9 @@ func reserved[K comparable, V any](c *core[K, V], f func() (V, error)) (v V, err
 }
 
 // Update changes a row that exists, as Compute does, and reports whether it did (ets:update_element).
-// Like Compute, it resets the row's expiry: in a table without a [TTL], a row of InsertFor becomes permanent.
+// The row's expiry is treated as by Compute.
 func (t Table[K, V]) Update(k K, f func(v V) V) (updated bool, err error) {
-	_, updated, err = computeRow(t, "update", k, t.core.ttl, true, func(old V, _ bool) (V, bool) { return f(old), true })
+	_, updated, err = computeRow(t, "update", k, true, func(old V, _ bool) (V, bool) { return f(old), true })
 	return updated, err
 }
 
@@ -85,8 +83,8 @@ type tableOf[K comparable, V any] interface{ table() Table[K, V] }
 
 func (t Table[K, V]) table() Table[K, V] { return t }
 
-// Add adds to a counter and gives what it is afterwards; a key without a row counts from 0 (ets:update_counter). A
-// counter that expires goes on to do so at its time; in a table with a TTL that begins anew. It allocates nothing.
+// Add adds to a counter and gives what it is afterwards; a key without a row counts from 0 (ets:update_counter). The
+// counter's expiry is treated as by Compute. It allocates nothing.
 func Add[K comparable, V Number](to tableOf[K, V], k K, d V) (V, error) {
 	return count(to.table(), k, func(v V) V { return v + d })
 }
@@ -108,12 +106,8 @@ func count[K comparable, V Number](t Table[K, V], k K, f func(V) V) (v V, err er
 		return v, t.info.void("add")
 	}
 	c := t.core
-	if c.capacity > 0 || c.check != nil || c.foreign || c.timed.Load() || c.ttl > 0 || k != k {
-		ttl := c.ttl
-		if ttl == 0 {
-			ttl = sameExpiry
-		}
-		v, _, err = computeRow(t, "add", k, ttl, false, func(old V, _ bool) (V, bool) { return f(old), true })
+	if c.ttl > 0 || !c.plain(k) {
+		v, _, err = computeRow(t, "add", k, false, func(old V, _ bool) (V, bool) { return f(old), true })
 		return v, err
 	}
 	b, hash := c.lock(k)

@@ -104,7 +104,7 @@ func (c *core[K, V]) readForeign(k K) (v V, ok bool) {
 // late reports whether a row has expired, with b locked.
 func (c *core[K, V]) late(b *block[K, V], k K) bool {
 	due, ok := b.due.get(k)
-	return ok && due <= c.clock()
+	return ok && due.at <= c.clock()
 }
 
 // lock gives the block of a key, locked and safe to write to.
@@ -137,8 +137,8 @@ func (c *core[K, V]) unordered(k K) bool {
 
 // put stores a row, with b locked. ErrFull if there is no room for a new one. held says that the write has the room of one
 // row for sure, because it gave one up or reserved it; put gives what is left of that.
-func (c *core[K, V]) put(b *block[K, V], k K, v V, ttl time.Duration, held bool) (left bool, err error) {
-	if (ttl > 0 || c.evicts) && k != k {
+func (c *core[K, V]) put(b *block[K, V], k K, v V, e expiry, held bool) (left bool, err error) {
+	if (e.kind != permanent || c.evicts) && k != k {
 		if _, unordered := b.rows.(*hashed[K, V]); unordered {
 			return held, errNaNKey
 		}
@@ -152,7 +152,7 @@ func (c *core[K, V]) put(b *block[K, V], k K, v V, ttl time.Duration, held bool)
 		}
 	}
 	added := b.rows.put(k, v)
-	c.setDue(b, k, ttl)
+	c.setDue(b, k, e)
 	if c.check != nil {
 		c.check.note(b, k, v)
 	}
@@ -184,6 +184,7 @@ func (c *core[K, V]) removeKeepingRoom(b *block[K, V], k K) bool {
 		c.bag.leaving(v, true)
 	}
 	b.due.del(k)
+	b.stored.del(k)
 	b.prints.del(k)
 	return true
 }
@@ -337,6 +338,9 @@ func (c *core[K, V]) abandon() {
 func (b *block[K, V]) inherit(from *block[K, V], k K) {
 	if due, ok := from.due.get(k); ok {
 		b.due = b.due.with(k, due)
+	}
+	if stored, ok := from.stored.get(k); ok {
+		b.stored = b.stored.with(k, stored)
 	}
 	if print, ok := from.prints.get(k); ok {
 		b.prints = b.prints.with(k, print)

@@ -32,7 +32,10 @@
 //   - When its owner exits, a table passes to its heir with a Transfer message, or is deleted and its name is free
 //     immediately.
 //   - Cap is exact. Expired rows are never returned.
-//   - Load either reads a complete file written by Save, or fails and changes nothing.
+//   - A deadline from InsertFor or Expire holds through Update, Compute, Add, Save and Load.
+//   - A row comes back from a file equal, or Save refuses it. Load checks the whole file first, and changes nothing if
+//     that is damaged or does not fit the table's types.
+//   - Memory follows the number of rows, in whatever order they are deleted.
 //
 // # Not guaranteed
 //

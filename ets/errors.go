@@ -18,7 +18,7 @@ var (
 	ErrFull = errors.New("table is full")
 	// ErrAccess: the table is private or protected, and the process that asks is not its owner.
 	ErrAccess = errors.New("not allowed for this process")
-	// ErrTableType: the table has another kind, or other types of keys and values, than asked for.
+	// ErrTableType: the table has another kind, or other types of keys and values, than asked for, or than a file has.
 	ErrTableType = errors.New("table of another type")
 	// ErrBounds: the text is no key of the table, or the table has no order.
 	ErrBounds = errors.New("not the bounds of this table")

@@ -63,40 +63,97 @@ func (c *core[K, V]) tell(ctx context.Context, to banyan.PID, event func() any) 
 	}
 }
 
-// Expire lets a row expire that long from now, unless it is written again; 0 or less takes an expiry back. It reports whether
-// the row is there.
+// Expire makes a row expire that long from now, and reports whether the row exists. A negative duration, such as the
+// time until a past deadline, expires it at once. Exactly 0 makes it permanent. Either holds as for [Table.InsertFor].
 func (t Table[K, V]) Expire(k K, after time.Duration) (ok bool, err error) {
 	if !t.write.ok() {
 		return false, t.info.void("expire")
 	}
 	c := t.core
+	var e expiry
+	switch {
+	case after != 0:
+		e = expiry{c.in(after), fixed}
+	case c.ttl > 0: // the next change must not give it the TTL
+		e = expiry{never, fixed}
+	}
 	err = withLock(t, k, func(b *block[K, V]) error {
 		if _, ok = b.rows.get(k); ok {
-			c.setDue(b, k, max(after, 0))
+			c.setDue(b, k, e)
 		}
 		return nil
 	})
 	return ok, err
 }
 
-// sameExpiry is a time to live that leaves it as it is.
-const sameExpiry = time.Duration(-1)
+// expiry is when a row expires. The zero value is that of a permanent row.
+type expiry struct {
+	at   int64 // on the table's clock; in a file, Unix nanoseconds
+	kind expiryKind
+}
 
-func (c *core[K, V]) setDue(b *block[K, V], k K, ttl time.Duration) {
-	switch {
-	case ttl > 0:
-		now := c.clock()
-		due := now + int64(ttl)
-		if due < now { // beyond what the clock can count
-			due = math.MaxInt64
-		}
-		if b.due == nil {
-			c.timed.Store(true)
-		}
-		b.due = b.due.with(k, due)
-	case ttl == 0:
-		b.due.del(k)
+// expiryKind says where a deadline comes from. The numbers are stored in files.
+type expiryKind uint8
+
+const (
+	permanent expiryKind = iota // there is none
+	sliding                     // from the table's TTL: each write renews it
+	fixed                       // from InsertFor or Expire: changes of the row keep it
+)
+
+// never is later than any clock can count.
+const never = math.MaxInt64
+
+// shifted returns at + by, or never if that overflows.
+func shifted(at, by int64) int64 {
+	if at == never || by > 0 && at > never-by {
+		return never
 	}
+	return at + by
+}
+
+// in returns the time that is d from now, or now if d is negative.
+func (c *core[K, V]) in(d time.Duration) int64 { return shifted(c.clock(), int64(max(d, 0))) }
+
+// byTTL returns the expiry of a row that is inserted now.
+func (c *core[K, V]) byTTL() expiry {
+	if c.ttl == 0 {
+		return expiry{}
+	}
+	return expiry{c.in(c.ttl), sliding}
+}
+
+// afterChange returns the expiry of a row whose value is changed now. With b locked.
+func (c *core[K, V]) afterChange(b *block[K, V], k K) expiry {
+	if e, _ := b.due.get(k); e.kind == fixed || c.ttl == 0 {
+		return e
+	}
+	return c.byTTL()
+}
+
+// afterLoad returns the expiry of a row that is loaded now, and had e when it was saved.
+func (c *core[K, V]) afterLoad(e expiry) expiry {
+	ttl := c.byTTL()
+	if e.kind == permanent || e.kind == sliding && ttl.before(e) { // the TTL may have been shortened
+		return ttl
+	}
+	return e
+}
+
+// before reports whether e is a deadline, and other is a later one or none.
+func (e expiry) before(other expiry) bool {
+	return e.kind != permanent && (other.kind == permanent || e.at < other.at)
+}
+
+func (c *core[K, V]) setDue(b *block[K, V], k K, e expiry) {
+	if e.kind == permanent {
+		b.due.del(k)
+		return
+	}
+	if b.due == nil {
+		c.timed.Store(true)
+	}
+	b.due = b.due.with(k, e)
 }
 
 // gaveUp counts and reports rows that have left the table, with nothing locked.
@@ -157,7 +214,7 @@ func (c *core[K, V]) sweepBlock(b *block[K, V]) (next cursor[K], out []row[K, V]
 	next = c.dir.next(b)
 	now := c.clock()
 	for k, due := range b.due.all() {
-		if due > now {
+		if due.at > now {
 			continue
 		}
 		if len(out) == 0 {
@@ -256,10 +313,10 @@ func (c *core[K, V]) evictFrom(b *block[K, V]) (x row[K, V], next *block[K, V], 
 // victim is the row that a block gives up: the lowest, or the one that expires first, or any.
 func (b *block[K, V]) victim() (x row[K, V]) {
 	if _, ordered := b.rows.(*sorted[K, V]); !ordered && b.due.len() > 0 {
-		first := int64(math.MaxInt64)
+		first := int64(never)
 		for k, due := range b.due.all() {
-			if due <= first {
-				x.k, first = k, due
+			if due.at <= first {
+				x.k, first = k, due.at
 			}
 		}
 		x.v, _ = b.rows.get(x.k)

@@ -2,92 +2,262 @@
 
 package ets
 
+// This file moves rows between a table and a file. file_write.go and file_read.go have the format.
+
 import (
-	"bufio"
-	"bytes"
-	"encoding/binary"
-	"encoding/gob"
 	"fmt"
-	"hash/crc32"
-	"io"
-	"iter"
-	"os"
 	"reflect"
-
-	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/wholefile"
+	"slices"
+	"time"
 )
 
-// A file is a list of frames: length, CRC-32C, content; both numbers are 32 bits, big endian. The first frame's
-// content says what the table is, the last is empty and tells a whole file from a cut one. Those between are one gob
-// stream of lists of rows. Each list has a list of zeroAt behind it, except in a file of version 1.
-const (
-	fileMagic  = "banyan ets 2\n"
-	firstMagic = "banyan ets 1\n" // is only read
-	frameMost  = 64 << 20         // bytes of a frame that is read
-	frameRows  = 512
-	frameFull  = 8 << 20 // bytes of rows, about, that are encoded at once
-)
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// pair is a row in a file.
-type pair[K, V any] struct {
-	K K
-	V V
+// fileRow is a row, or one value of a bag, on its way to or from a file.
+type fileRow[K, V any] struct {
+	key    K
+	value  V
+	expiry expiry // in Unix nanoseconds
+	stored string // see contents.stored
+	// private says that nothing else refers to the memory of a value that was read, so it needs no copy.
+	private bool
 }
 
-// Save writes the table, as it is at one moment, to a file, in place of one that is there: at any time, also after a
-// crash, the file is the old one or the new one. Rows are encoded by encoding/gob, which knows exported fields only;
-// a type may bring its own GobEncode. What is left of a row's time is not saved.
+// Save writes a snapshot of the table to a file. It replaces the file atomically, also in a crash. Each row is saved
+// with its deadline, and with the fields that Load found in it and this build does not know.
 //
-// Save fails and keeps the old file if a row could not be loaded again, or would lose an exported field or a part of a
-// key. The error has the key of the row and the path of the field.
+// Keys and values are encoded like the state of an entity, with the same `place` tags. Save fails and keeps the old
+// file if one would not come back equal. The error names the type or the row, and the field.
 func (r Reader[K, V]) Save(path string) error {
 	s, err := r.Snapshot()
-	if err == nil {
-		err = save(path, r.info, s.All())
+	if err != nil {
+		return fileError("save", r.info, err)
 	}
+	c, zero := r.core, r.core.unixZero()
+	err = save(path, r.info, c.sameKey, c.copies, func(w *rowWriter[K, V]) (err error) {
+		for _, p := range s.parts {
+			if !p.rows.each(func(k K, v V) bool {
+				e, _ := p.due.get(k)
+				stored, _ := p.stored.get(k)
+				err = w.write(k, v, e.shifted(zero), stored)
+				return err == nil
+			}) {
+				return err
+			}
+		}
+		return nil
+	})
 	return fileError("save", r.info, err)
 }
 
-// Load inserts the rows of a file that Save wrote, as Insert does. Before the first of them the whole file is read once and
-// its checksums are compared; ErrCorrupt, or ErrTableType if it holds other types or another kind of table, leave the table
-// as it is. It gives the number of rows. Load only files that you trust: gob is not made for hostile input.
+// Save writes the bag to a file, see [Reader.Save].
+func (r BagReader[K, V]) Save(path string) error {
+	s, err := r.r.Snapshot()
+	if err != nil {
+		return fileError("save", r.r.info, err)
+	}
+	c, zero := r.r.core, r.r.core.unixZero()
+	err = save(path, r.r.info, c.sameKey, r.copies, func(w *rowWriter[K, V]) (err error) {
+		for _, p := range s.parts {
+			if !p.rows.each(func(k K, o objects[V]) bool {
+				e, _ := p.due.get(k)
+				err = writeObjects(w, k, o, e.shifted(zero))
+				return err == nil
+			}) {
+				return err
+			}
+		}
+		return nil
+	})
+	return fileError("save", r.r.info, err)
+}
+
+func writeObjects[K comparable, V any](w *rowWriter[K, V], k K, o objects[V], e expiry) error {
+	var stored map[int][]string
+	if o.stored != nil {
+		stored = map[int][]string{}
+		for _, s := range *o.stored {
+			stored[s.index] = append(stored[s.index], s.data)
+		}
+	}
+	for i, v := range o.list {
+		forms := stored[i]
+		if forms == nil {
+			forms = []string{""}
+		}
+		for _, data := range forms {
+			if err := w.write(k, v, e, data); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Load inserts the rows of a file that Save wrote, and returns their number. It checks the whole file first, and
+// changes nothing if it returns ErrCorrupt, or ErrTableType for another kind of table, other types, or a change of a
+// type that would lose or misread data. The rows before an ErrFull stay, and so do those before one that a changed
+// unmarshaler rejects. Load only files that you trust.
 //
-// Loaded rows get the table's [TTL]. In a table without one they are permanent, even those of InsertFor.
+// A row keeps its deadline, by the wall clock. If that has passed, the row is skipped, and reported to [Events] unless
+// the table has its key. A row without a deadline gets the table's [TTL].
+//
+// Fields that this build does not know are kept until the row is removed, and Save writes them again. See [DropFields].
 func (t Table[K, V]) Load(path string) (n int, err error) {
 	if !t.write.ok() {
 		return 0, t.info.void("load")
 	}
 	t.loading = true
-	n, err = load(path, t.info, t.Insert)
+	c, zero := t.core, t.core.unixZero()
+	err = load(path, t.info, func(r *fileRow[K, V]) (err error) {
+		if !r.private {
+			if r.value, err = c.copies.in(r.value); err != nil {
+				return err
+			}
+		}
+		e := r.expiry.shifted(-zero)
+		if c.hasPassed(e) {
+			c.expiredInFile(r.key, r.value)
+			return nil
+		}
+		if err = putLoaded(t, r, c.afterLoad(e)); err == nil {
+			n++
+		}
+		return err
+	})
 	return n, fileError("load", t.info, err)
 }
 
-// Save writes the bag to a file, see Reader.Save.
-func (r BagReader[K, V]) Save(path string) error {
-	s, err := r.Snapshot()
-	if err == nil {
-		err = save(path, r.r.info, s.All())
+func putLoaded[K comparable, V any](t Table[K, V], r *fileRow[K, V], e expiry) error {
+	if !t.write.ok() {
+		return ErrNoTable
 	}
-	return fileError("save", r.r.info, err)
+	c := t.core
+	if e.kind == permanent && r.stored == "" && c.plain(r.key) {
+		b, hash := c.lock(r.key)
+		b.stored.del(r.key)
+		c.putPlain(b, r.key, hash, r.value)
+		return nil
+	}
+	return storing(t, "insert", r.key, func(b *block[K, V], held bool) (bool, error) {
+		left, err := c.put(b, r.key, r.value, e, held)
+		if err == nil && r.stored != "" {
+			b.stored = b.stored.with(r.key, r.stored)
+		} else {
+			b.stored.del(r.key)
+		}
+		return left, err
+	})
 }
 
-// Load inserts the values of a file that Save wrote, see Table.Load.
+// Load adds the values of a file that Save wrote, see [Table.Load]. A key that has a deadline both in the bag and in
+// the file gets the earlier one.
 func (t *Bag[K, V]) Load(path string) (n int, err error) {
-	loader := *t
-	loader.loading = true
-	n, err = load(path, t.r.info, func(k K, v V) error { _, err := loader.Insert(k, v); return err })
-	return n, fileError("load", t.r.info, err)
+	return t.load(path, func(o objects[V], v V) (objects[V], int) {
+		if i := placeOf(o, v); i >= 0 {
+			return o, i
+		}
+		return with(o, v), len(o.list)
+	})
 }
 
-// Load inserts the values of a file that Save wrote, see Table.Load.
+// Load adds the values of a file that Save wrote, see [Bag.Load].
 func (t *DuplicateBag[K, V]) Load(path string) (n int, err error) {
-	loader := *t
-	loader.loading = true
-	n, err = load(path, t.r.info, loader.Insert)
-	return n, fileError("load", t.r.info, err)
+	return t.load(path, func(o objects[V], v V) (objects[V], int) { return o.appended(v), len(o.list) })
+}
+
+// load stores each value with add, which also returns its index.
+func (t bagTable[K, V]) load(path string, add func(objects[V], V) (objects[V], int)) (n int, err error) {
+	rows := t.rows()
+	if !t.write.ok() {
+		return 0, rows.info.void("load")
+	}
+	rows.loading = true
+	c, zero := rows.core, rows.core.unixZero()
+	var late row[K, objects[V]] // the values of a key are adjacent, and an event has them all
+	report := func() {
+		if len(late.v.list) > 0 {
+			c.expiredInFile(late.k, late.v)
+			late.v = objects[V]{}
+		}
+	}
+	defer report()
+	err = load(path, rows.info, func(r *fileRow[K, V]) (err error) {
+		if !r.private {
+			if r.value, err = t.copies.in(r.value); err != nil {
+				return err
+			}
+		}
+		if r.key != late.k {
+			report()
+		}
+		e := r.expiry.shifted(-zero)
+		if c.hasPassed(e) {
+			late.k, late.v = r.key, late.v.appended(r.value)
+			return nil
+		}
+		if err = addLoaded(rows, r, e, add); err == nil {
+			n++
+		}
+		return err
+	})
+	return n, fileError("load", rows.info, err)
+}
+
+func addLoaded[K comparable, V any](t Table[K, objects[V]], r *fileRow[K, V], saved expiry,
+	add func(objects[V], V) (objects[V], int)) error {
+	if !t.write.ok() {
+		return ErrNoTable
+	}
+	c := t.core
+	return storing(t, "insert", r.key, func(b *block[K, objects[V]], held bool) (bool, error) {
+		e := c.afterLoad(saved)
+		if saved.kind == permanent {
+			e = c.afterChange(b, r.key)
+		} else if current, _ := b.due.get(r.key); current.before(e) {
+			e = current
+		}
+		old, _ := b.rows.get(r.key)
+		o, i := add(old, r.value)
+		isNew := i == len(old.list)
+		if s := (storedValue{i, r.stored}); s.data != "" && (isNew || !slices.Contains(o.allStored(), s)) {
+			o = o.withStored(s)
+		}
+		left, err := c.put(b, r.key, o, e, held)
+		if err == nil && isNew {
+			c.bag.objects.Add(1)
+		}
+		return left, err
+	})
+}
+
+// unixZero returns the zero of the table's clock in Unix nanoseconds, by what the wall clock says now.
+func (c *core[K, V]) unixZero() int64 {
+	now := time.Now()
+	return now.UnixNano() - int64(now.Sub(c.born))
+}
+
+// shifted converts e to another clock.
+func (e expiry) shifted(by int64) expiry {
+	if e.kind != permanent {
+		e.at = shifted(e.at, by)
+	}
+	return e
+}
+
+func (c *core[K, V]) hasPassed(e expiry) bool { return e.kind != permanent && e.at <= c.clock() }
+
+// expiredInFile reports a row whose deadline passed while it was in a file, unless the key has a row again.
+func (c *core[K, V]) expiredInFile(k K, v V) {
+	if _, exists := c.read(k); !exists {
+		c.gaveUp(Expired, []row[K, V]{{k, v}})
+	}
+}
+
+// sameKey reports whether a row with the key b is found under a.
+func (c *core[K, V]) sameKey(a, b K) bool {
+	if d, ordered := c.dir.(orderedDirectory[K, V]); ordered {
+		return d.same(a, b)
+	}
+	return a == b || a != a && b != b
 }
 
 func fileError(op string, i *info, err error) error {
@@ -97,204 +267,6 @@ func fileError(op string, i *info, err error) error {
 	return opError(op, i.name, err)
 }
 
-func save[K, V any](path string, i *info, rows iter.Seq2[K, V]) error {
-	return wholefile.Write(path, func(w io.Writer) error { return write(w, i, rows) })
-}
-
-func heading(magic string, i *info) string { return magic + i.kind + "\n" + i.types }
-
-func write[K, V any](w io.Writer, i *info, rows iter.Seq2[K, V]) error {
-	zeros := losesZeros(reflect.TypeFor[V]())
-	if err := writeFrame(w, []byte(heading(fileMagic, i))); err != nil {
-		return err
-	}
-	var buf bytes.Buffer
-	enc := gob.NewEncoder(&buf)
-	list := make([]pair[K, V], 0, frameRows)
-	f := zeroFinder{known: make(map[reflect.Type]bool)}
-	checker := newRowChecker()
-	flush := func() error {
-		if len(list) == 0 {
-			return nil
-		}
-		if zeros {
-			f.found = nil
-			for i := range list {
-				f.row = i
-				if err := f.value(reflect.ValueOf(&list[i].V).Elem()); err != nil {
-					return err
-				}
-			}
-		}
-		if err := encode(enc, list); err != nil {
-			return err
-		}
-		if err := enc.Encode(f.found); err != nil {
-			return err
-		}
-		if err := checkRows(checker, list, buf.Bytes()); err != nil {
-			return err
-		}
-		for buf.Len() > 0 { // a frame may end anywhere in the stream
-			if err := writeFrame(w, buf.Next(frameMost)); err != nil {
-				return err
-			}
-		}
-		clear(list)
-		list = list[:0]
-		return nil
-	}
-	keys, values, size := sizer[K](), sizer[V](), 0
-	for k, v := range rows {
-		list = append(list, pair[K, V]{k, v})
-		if size += keys(&k) + values(&v); len(list) == frameRows || size > frameFull {
-			size = 0
-			if err := flush(); err != nil {
-				return err
-			}
-		}
-	}
-	if err := flush(); err != nil {
-		return err
-	}
-	return writeFrame(w, nil)
-}
-
-// encode and decode call methods of the user's, GobEncode and its like.
-func encode(enc *gob.Encoder, v any) (err error) {
-	defer guard.Catch(&err, "encoding")
-	return enc.Encode(v)
-}
-
-func decode(dec *gob.Decoder, v any) (err error) {
-	defer guard.Catch(&err, "decoding")
-	return dec.Decode(v)
-}
-
-func writeFrame(w io.Writer, b []byte) error {
-	var head [8]byte
-	binary.BigEndian.PutUint32(head[:], uint32(len(b)))
-	binary.BigEndian.PutUint32(head[4:], crc32.Checksum(b, castagnoli))
-	if _, err := w.Write(head[:]); err != nil {
-		return err
-	}
-	_, err := w.Write(b)
-	return err
-}
-
-// frames reads the frames of a file; as an io.Reader it is their contents, one after another.
-type frames struct {
-	r    *bufio.Reader
-	rest []byte
-	over bool // the last frame was read
-}
-
-func (f *frames) next() ([]byte, error) {
-	var head [8]byte
-	if _, err := io.ReadFull(f.r, head[:]); err != nil {
-		return nil, fmt.Errorf("%w: it is cut off", ErrCorrupt)
-	}
-	n := binary.BigEndian.Uint32(head[:])
-	if n > frameMost {
-		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrCorrupt, n)
-	}
-	var buf bytes.Buffer // grows with what is there, not with what is claimed
-	if m, err := io.CopyN(&buf, f.r, int64(n)); err != nil {
-		return nil, fmt.Errorf("%w: %d bytes of a frame of %d", ErrCorrupt, m, n)
-	}
-	if crc32.Checksum(buf.Bytes(), castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return nil, fmt.Errorf("%w: checksum mismatch", ErrCorrupt)
-	}
-	f.over = n == 0
-	return buf.Bytes(), nil
-}
-
-// Read reads contents up to the empty frame.
-func (f *frames) Read(p []byte) (int, error) {
-	for len(f.rest) == 0 {
-		if f.over {
-			return 0, io.EOF
-		}
-		var err error
-		if f.rest, err = f.next(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(p, f.rest)
-	f.rest = f.rest[n:]
-	return n, nil
-}
-
-func load[K, V any](path string, i *info, insert func(K, V) error) (n int, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	if err := verify(f, i); err != nil {
-		return 0, err
-	}
-	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return 0, err
-	}
-	r := &frames{r: bufio.NewReaderSize(f, 1<<16)}
-	head, err := r.next()
-	if err != nil {
-		return 0, err
-	}
-	zeros := bytes.HasPrefix(head, []byte(fileMagic))
-	for dec := gob.NewDecoder(r); ; {
-		var list []pair[K, V]
-		if err := decode(dec, &list); err == io.EOF {
-			return n, nil
-		} else if err != nil {
-			return n, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-		if zeros {
-			var found []zeroAt
-			if err := dec.Decode(&found); err != nil {
-				return n, fmt.Errorf("%w: %w", ErrCorrupt, err)
-			}
-			made := restorer{}
-			for _, z := range found {
-				if z.Row >= 0 && z.Row < len(list) {
-					made.restore(reflect.ValueOf(&list[z.Row].V).Elem(), z.Path)
-				}
-			}
-		}
-		for _, p := range list {
-			if err := insert(p.K, p.V); err != nil {
-				return n, err
-			}
-			n++
-		}
-	}
-}
-
-// verify reads a whole file without looking at the rows.
-func verify(f io.Reader, i *info) error {
-	r := &frames{r: bufio.NewReaderSize(f, 1<<16)}
-	head, err := r.next()
-	if err != nil {
-		return err
-	}
-	magic := firstMagic
-	if bytes.HasPrefix(head, []byte(fileMagic)) {
-		magic = fileMagic
-	}
-	if !bytes.HasPrefix(head, []byte(magic)) {
-		return fmt.Errorf("%w: it is not a table of a version that this program knows", ErrCorrupt)
-	}
-	if string(head) != heading(magic, i) {
-		return fmt.Errorf("%w: the file has %q", ErrTableType, head[len(magic):])
-	}
-	for !r.over {
-		if _, err := r.next(); err != nil {
-			return err
-		}
-	}
-	if _, err := r.r.ReadByte(); err != io.EOF {
-		return fmt.Errorf("%w: something follows its end", ErrCorrupt)
-	}
-	return nil
+func rowError(key reflect.Value, err error) error {
+	return fmt.Errorf("row with key %.80s: %w", fmt.Sprint(key.Interface()), err)
 }

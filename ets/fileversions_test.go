@@ -10,11 +10,12 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
-var writeSamples = flag.Bool("write-samples", false, "write testdata/bills-2.ets anew")
+var writeSamples = flag.Bool("write-samples", false, "write testdata/bills-3.ets again")
 
 // bill has whatever package gob takes for nothing.
 type bill struct {
@@ -56,15 +57,16 @@ func TestFilesOfAllVersions(t *testing.T) {
 			t.Fatal(i, v, ok)
 		}
 	}
-	words := &info{kind: kindBag, types: typesOf[int, objects[string]]()}
-	if n, err := load("testdata/words-1.ets", words, func(int, string) error { return nil }); n != 500 || err != nil {
+	words, n := &info{kind: kindBag, types: typesOf[int, objects[string]]()}, 0
+	if err := load("testdata/words-1.ets", words, func(*fileRow[int, string]) error { n++; return nil }); n != 500 || err != nil {
 		t.Error(n, err)
 	}
-	const sample = "testdata/bills-2.ets"
+	const sample = "testdata/bills-3.ets"
 	s := newSet[int, bill](t)
 	for k, v := range bills() {
 		_ = s.Insert(k, v)
 	}
+	_, _ = s.Expire(2, 200*365*24*time.Hour)
 	path := filepath.Join(t.TempDir(), "f")
 	if *writeSamples {
 		path = sample
@@ -72,8 +74,12 @@ func TestFilesOfAllVersions(t *testing.T) {
 	if err := s.Save(path); err != nil {
 		t.Fatal(err)
 	}
-	for _, path := range []string{path, sample} {
+	for _, path := range []string{path, sample, "testdata/bills-2.ets"} {
 		s := loaded[int, bill](t, path)
+		b, _ := s.core.dir.find(2)
+		if e, _ := b.due.get(2); (e.kind == fixed) == strings.HasSuffix(path, "-2.ets") {
+			t.Errorf("%s: row 2 has the expiry %v", path, e)
+		}
 		for k, want := range bills() {
 			if got, ok := s.Lookup(k); !ok || !reflect.DeepEqual(got, want) {
 				t.Errorf("%s, row %d: %+v, want %+v", path, k, got, want)
@@ -100,13 +106,13 @@ func TestSaveLargeRows(t *testing.T) {
 	}
 }
 
-type ownGobber struct{ N int }
+type ownGobber struct{ n int }
 
 func (ownGobber) GobEncode() ([]byte, error) { panic("not this one") }
 
 func (*ownGobber) GobDecode([]byte) error { return nil }
 
-// TestSaveWhatCannotBe: values that gob cannot write are an error, and not the end of the program.
+// TestSaveWhatCannotBe: values that cannot be encoded are an error, and not the end of the program.
 func TestSaveWhatCannotBe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	ring := &bill{}
@@ -115,10 +121,10 @@ func TestSaveWhatCannotBe(t *testing.T) {
 	if err := s.Insert(1, *ring); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Save(path); err == nil || !strings.Contains(err.Error(), "holds itself") {
+	if err := s.Save(path); err == nil || !strings.Contains(err.Error(), "contains itself") {
 		t.Error(err)
 	}
-	if err := saveRow(path, 1, ring); err == nil || !strings.Contains(err.Error(), "holds itself") {
+	if err := saveRow(path, 1, ring); err == nil || !strings.Contains(err.Error(), "contains itself") {
 		t.Error(err)
 	}
 	if err := saveRow(path, 1, ownGobber{1}); err == nil || !strings.Contains(err.Error(), "not this one") {

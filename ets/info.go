@@ -25,11 +25,12 @@ func (a Access) String() string { return [...]string{"protected", "public", "pri
 
 // info is what a table is besides its rows, of any types.
 type info struct {
-	name   banyan.Atom
-	kind   string
-	types  string
-	node   *banyan.Node
-	access Access
+	name    banyan.Atom
+	kind    string
+	types   string
+	node    *banyan.Node
+	access  Access
+	dropped []string // see DropFields
 
 	// Handles compare these with what they were when the handle was made. Written by the keeper, and by Drop.
 	readers, writers atomic.Uint32
@@ -38,6 +39,8 @@ type info struct {
 	owner banyan.PID // zero: the node
 	heir  banyan.PID // zero: none
 	data  any        // for the heir
+	// schemas are those of the files that were loaded, oldest first. The slice is replaced, never modified.
+	schemas []string
 }
 
 // pass is a handle's right. It ends when the table is dropped, or when one that is not public has a new owner.

@@ -21,6 +21,7 @@ type config struct {
 	checked  bool
 	report   func(Violation)
 	events   banyan.PID
+	dropped  []string
 	bag      bool
 	foreign  bool // keys compare by a function of the user's
 }
@@ -47,12 +48,19 @@ func Cap(rows int) Option { return option(func(c *config) { c.capacity = int64(m
 func Evict() Option { return option(func(c *config) { c.evicts = true }) }
 
 // TTL lets rows expire that long after they were written last. An expired row is not seen any more; it is swept, and its
-// memory free, within two seconds.
+// memory free, within two seconds. A deadline from InsertFor or Expire takes precedence, and writes do not renew it.
 func TTL(d time.Duration) Option { return option(func(c *config) { c.ttl = max(d, 0) }) }
 
 // Events sends an Event to a process for each row that expires or is evicted. What its mailbox does not take is counted in
 // Stats.EventsLost.
 func Events(to banyan.PID) Option { return option(func(c *config) { c.events = to }) }
+
+// DropFields declares that fields which were removed from the value type are no longer needed, like place.Drop. Load
+// discards their values, which it otherwise keeps for the next Save, and does not take a new field for their renaming.
+// A path has the stored names with dots between them, as in "Lines.Tax".
+func DropFields(paths ...string) Option {
+	return option(func(c *config) { c.dropped = append(c.dropped, paths...) })
+}
 
 // Checked is the debug mode. A row is compared with what it was when it came in, whenever it is read: so a write to a value
 // whose type says that it is immutable comes to light. report is told, on the goroutine that reads; nil panics with the

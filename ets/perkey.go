@@ -2,7 +2,10 @@
 
 package ets
 
-import "iter"
+import (
+	"iter"
+	"maps"
+)
 
 // perKey is what a block notes for some of its keys. Unlike a map it can find NaN, of which an ordered table has one
 // row. nil is empty.
@@ -48,6 +51,15 @@ func (p *perKey[K, T]) del(k K) {
 	default:
 		p.hasNaN = false
 	}
+}
+
+func (p *perKey[K, T]) clone() *perKey[K, T] {
+	if p.len() == 0 {
+		return nil
+	}
+	c := *p
+	c.of = maps.Clone(p.of)
+	return &c
 }
 
 func (p *perKey[K, T]) len() int {

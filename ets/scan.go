@@ -37,6 +37,8 @@ const (
 type orderedDirectory[K comparable, V any] interface {
 	// up fills a page with the next rows of a scan and returns what is left of its bounds; more is false if nothing is.
 	up(c *core[K, V], left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool)
+	// same reports whether two keys compare equal.
+	same(a, b K) bool
 }
 
 //go:noinline

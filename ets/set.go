@@ -91,14 +91,18 @@ func newCore[K comparable, V any](name banyan.Atom, dir directory[K, V], iso iso
 	return c
 }
 
-// typesOf names the types of a table; those of a bag's rows are the values'.
+// typesOf names the types of a table.
 func typesOf[K comparable, V any]() string {
-	v := reflect.TypeFor[V]()
+	return fmt.Sprintf("%v to %v", reflect.TypeFor[K](), valueType[V]())
+}
+
+// valueType is V, or for the rows of a bag the type of their values.
+func valueType[V any]() reflect.Type {
 	var row V
 	if o, ok := any(row).(sized); ok {
-		v = o.of()
+		return o.of()
 	}
-	return fmt.Sprintf("%v to %v", reflect.TypeFor[K](), v)
+	return reflect.TypeFor[V]()
 }
 
 // create makes a table and has the node's keeper enter it.
@@ -122,7 +126,12 @@ func create[K comparable, V any](by banyan.Spawner, name banyan.Atom, kind strin
 		return nil, nil, opError("new", name, err)
 	}
 	i := &info{name: name, kind: kind, types: typesOf[K, V](),
-		node: p.node, access: cfg.access, owner: p.pid, heir: cfg.heir, data: data}
+		node: p.node, access: cfg.access, dropped: cfg.dropped, owner: p.pid, heir: cfg.heir, data: data}
+	if len(cfg.dropped) > 0 { // an invalid path would fail each Save
+		if _, err := codecOf(i, reflect.TypeFor[K](), valueType[V]()); err != nil {
+			return nil, nil, opError("new", name, err)
+		}
+	}
 	if cfg.bag {
 		c.bag = &bagHooks[V]{}
 	}

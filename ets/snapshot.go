@@ -17,7 +17,7 @@ type Snapshot[K comparable, V any] struct {
 
 // frozenPart is one block of the snapshot: from is where it begins. Nobody writes to rows any more.
 type frozenPart[K comparable, V any] struct {
-	rows   rows[K, V]
+	contents[K, V]
 	prefix uint64
 	low    K
 }
@@ -49,7 +49,7 @@ func (c *core[K, V]) snapshot() *Snapshot[K, V] {
 		r := b.freeze(now)
 		b.mu.Unlock()
 		s.parts = append(s.parts, frozenPart[K, V]{r, b.prefix, b.low})
-		s.rows += r.count()
+		s.rows += r.rows.count()
 	}
 	return s
 }

@@ -22,20 +22,22 @@ func (i *info) void(op string) error { return opError(op, i.name, ErrNoTable) }
 
 // Insert stores a row in place of the one with the same key, if any. ErrFull, ErrNoTable, or an error that names what in the
 // value cannot be copied. banyan.ErrBadArgument: the key is NaN, in a table without order.
-func (t Table[K, V]) Insert(k K, v V) error {
-	return insertRow(t, k, v, t.core.ttl)
-}
-
-// InsertFor is Insert for a row that expires: afterwards it is not seen any more, and swept within seconds. ttl must be
-// above 0.
 //
-// A later Insert, Update, Compute or Load of the row replaces its expiry with the table's [TTL]. In a table without
-// one, the row becomes permanent.
-func (t Table[K, V]) InsertFor(k K, v V, ttl time.Duration) error {
-	return insertRow(t, k, v, max(ttl, 1))
+// The new row has the table's [TTL], if any, whatever the expiry of the row that it replaces.
+func (t Table[K, V]) Insert(k K, v V) error {
+	return insertRow(t, k, v, t.core.byTTL())
 }
 
-func insertRow[K comparable, V any](t Table[K, V], k K, v V, ttl time.Duration) (err error) {
+// InsertFor is Insert for a row that expires after ttl, or at once if that is not positive. An expired row is never
+// returned, and is swept within seconds.
+//
+// The row keeps this deadline through Update, Compute, Add, Save and Load, also in a table with a [TTL]. Only Expire,
+// or inserting another row in its place, changes it.
+func (t Table[K, V]) InsertFor(k K, v V, ttl time.Duration) error {
+	return insertRow(t, k, v, expiry{t.core.in(ttl), fixed})
+}
+
+func insertRow[K comparable, V any](t Table[K, V], k K, v V, e expiry) (err error) {
 	if !t.write.ok() {
 		return t.info.void("insert")
 	}
@@ -45,17 +47,30 @@ func insertRow[K comparable, V any](t Table[K, V], k K, v V, ttl time.Duration) 
 			return opError("insert", t.info.name, err)
 		}
 	}
-	if c.capacity > 0 || c.check != nil || ttl > 0 || c.foreign || c.timed.Load() || k != k {
-		return storing(t, "insert", k, func(b *block[K, V], held bool) (bool, error) { return c.put(b, k, v, ttl, held) })
+	if e.kind != permanent || !c.plain(k) {
+		return storing(t, "insert", k, func(b *block[K, V], held bool) (bool, error) { return c.put(b, k, v, e, held) })
 	}
 	b, hash := c.lock(k)
+	c.putPlain(b, k, hash, v)
+	return nil
+}
+
+// putPlain stores a permanent row in a plain table, and unlocks b.
+func (c *core[K, V]) putPlain(b *block[K, V], k K, hash uint64, v V) {
+	if b.due != nil { // the table's first expiry was set just now
+		b.due.del(k)
+	}
 	if b.rows.putAt(k, hash, v) {
 		c.rows[b.stripe].n.Add(1)
 		c.unlock(b, k)
 	} else {
 		b.mu.Unlock()
 	}
-	return nil
+}
+
+// plain reports whether a write of k needs nothing but the rows of its block.
+func (c *core[K, V]) plain(k K) bool {
+	return c.capacity == 0 && c.check == nil && !c.foreign && !c.timed.Load() && k == k
 }
 
 // storing runs a write that may add a row, with the block of k locked. If it finds the table full and that may evict,
@@ -133,7 +148,7 @@ func (t Table[K, V]) InsertNew(k K, v V) (inserted bool, err error) {
 		if _, ok := b.rows.get(k); ok {
 			return held, nil
 		}
-		held, err := c.put(b, k, v, c.ttl, held)
+		held, err := c.put(b, k, v, c.byTTL(), held)
 		inserted = err == nil
 		return held, err
 	})

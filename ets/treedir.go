@@ -53,6 +53,11 @@ func (d *treeDir[K, V]) last(lows []K, k K) int {
 	return i
 }
 
+func (d *treeDir[K, V]) same(a, b K) bool {
+	_, found := d.order([]K{a}, b)
+	return found
+}
+
 func (d *treeDir[K, V]) find(k K) (*block[K, V], uint64) { return d.blockOf(k), 0 }
 
 func (d *treeDir[K, V]) blockOf(k K) *block[K, V] {

@@ -46,7 +46,7 @@ var rooms = []room{
 	{"statem", []string{""}, behaviours},
 	{"event", []string{""}, behaviours},
 	{"task", []string{""}, behaviours},
-	{"ets", []string{""}, "tables inside one node need the runtime and nothing else"},
+	{"ets", []string{"", "internal/codec"}, "tables inside one node need the runtime, and the codec for their files"},
 	{"pg", []string{"", "etf"}, middle},
 	{"erlfile", []string{"etf"}, "files of Erlang are terms"},
 	{"internal/erltools", []string{"", "etf", "dist", "ets", "rpc"}, "Erlang's tools read a node by rpc"},

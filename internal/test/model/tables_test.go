@@ -95,12 +95,16 @@ func stepRows(w *world, r *rand.Rand) {
 			_, _ = t.Delete(k)
 			delete(rows, k)
 		case 3:
-			calls := 0
-			_, _, err := t.Compute(k, func(old int, ok bool) (int, bool) { calls++; return v, true })
+			calls, existed := 0, false
+			_, _, err := t.Compute(k, func(old int, ok bool) (int, bool) { calls, existed = calls+1, ok; return v, true })
 			if calls != 1 || err != nil {
 				w.broke("Compute calls its function once: %d times, %v", calls, err)
 			}
-			rows[k] = row{v: v}
+			if m, known := rows[k]; known && existed { // it keeps its deadline
+				rows[k] = row{v, m.end, m.life}
+			} else if !existed {
+				rows[k] = row{v: v}
+			}
 		case 4:
 			rest(time.Duration(r.IntN(1000)) * time.Millisecond)
 		case 5:

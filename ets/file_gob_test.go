@@ -3,11 +3,13 @@
 package ets
 
 import (
-	"math"
+	"encoding/gob"
+	"net/netip"
 	"path/filepath"
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // spelled counts how often a key is asked for its text.
@@ -24,14 +26,7 @@ func (s spelled) GoString() string {
 // once for every other.
 func TestEmptyElementsOfMaps(t *testing.T) {
 	const n = 1000
-	path := filepath.Join(t.TempDir(), "table")
-	row := map[spelled][]int{}
-	for i := range n {
-		row[spelled(i)] = []int{}
-	}
-	if err := saveRow(path, "x", row); err != nil {
-		t.Fatal(err)
-	}
+	const path = "testdata/empties-2.ets" // a map of n empty slices
 	got, err := loadRow[string, map[spelled][]int](path)
 	if err != nil {
 		t.Fatal(err)
@@ -49,10 +44,7 @@ func TestEmptyElementsOfMaps(t *testing.T) {
 
 // TestEmptyElementOfNaN: no file may end the program that reads it, also if a map has a key that nobody can look up.
 func TestEmptyElementOfNaN(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "table")
-	if err := saveRow(path, "x", copyOfRow(t, map[float64][]int{math.NaN(): {}, 1: {}})); err != nil {
-		t.Fatal(err)
-	}
+	const path = "testdata/nan-2.ets" // map[float64][]int{NaN: {}, 1: {}}
 	got, err := loadRow[string, map[float64][]int](path)
 	if err != nil {
 		t.Fatal(err)
@@ -61,6 +53,31 @@ func TestEmptyElementOfNaN(t *testing.T) {
 	if len(got) != 2 || got[1] == nil {
 		t.Error(got)
 	}
+}
+
+type (
+	relic struct {
+		Note   string
+		cache  int
+		At     time.Time
+		From   netip.Addr
+		Own    quantity
+		Either anything
+	}
+	gobOnly struct{ N int }
+)
+
+// A file of 116a1a9d opens even if Save now refuses its types.
+func TestGobFileOfRefusedType(t *testing.T) {
+	gob.RegisterName("gobOnly", gobOnly{})
+	var got relic
+	i := &info{kind: kindSet, types: typesOf[int, relic](), node: startNode(t)}
+	err := load("testdata/relic-2.ets", i, func(r *fileRow[int, relic]) error { got = r.value; return nil })
+	if want := (relic{"note", 0, time.Unix(5, 0).UTC(), netip.IPv6Loopback(), quantity{3}, gobOnly{4}}); err != nil || got != want {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	wantError(t, saveRow(filepath.Join(t.TempDir(), "f"), 1, got), "cache", `place:"-"`)
+	wantSaveRefused(t, 1, got.Either, "banyan.RegisterType[ets.gobOnly]")
 }
 
 // copyOfRow returns what a table would return for v.
