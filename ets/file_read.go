@@ -104,7 +104,7 @@ var errInvalidRow = fmt.Errorf("%w: a row is invalid", ErrCorrupt)
 // readRows reads the remaining batches, and decodes those that are wanted.
 func readRows[K, V any](stream *frames, rows *codec.FileRows, wanted func(batch []byte) bool,
 	visit func(*fileRow[K, V]) error) error {
-	r := &fileRow[K, V]{private: rows.Transparent()}
+	r := new(fileRow[K, V])
 	key, value := reflect.ValueOf(&r.key).Elem(), reflect.ValueOf(&r.value).Elem()
 	var batch bytes.Buffer
 	for {
@@ -117,6 +117,7 @@ func readRows[K, V any](stream *frames, rows *codec.FileRows, wanted func(batch 
 		if !wanted(batch.Bytes()) {
 			continue
 		}
+		r.private = !rows.MayUnmarshal(batch.Bytes())
 		for rest := batch.Bytes(); len(rest) > 0; {
 			if r.expiry, rest, err = readExpiry(rest); err != nil {
 				return err

@@ -17,6 +17,7 @@ type FileRows struct {
 	key, value  *plan
 	rules       *Rules
 	transparent bool
+	hasAny      bool     // no schema describes what that holds
 	history     []Schema // of the file being read
 	changed     bool     // that file was written with another schema
 	encoder     encoder
@@ -46,6 +47,9 @@ func NewFileRows(key, value reflect.Type, dropped []string) (*FileRows, error) {
 	table.walk(func(p *plan, _ string) {
 		if p.class == classInterface || p.class == classOpaque {
 			f.transparent = false
+		}
+		if p.class == classInterface && p.typ.NumMethod() == 0 {
+			f.hasAny = true
 		}
 	})
 	return f, nil
@@ -88,8 +92,18 @@ func (f *FileRows) Admit(history []Schema, writer int) error {
 // MayNotDecode reports whether some rows of the admitted file might fail in this build although they are intact. It
 // trusts unmarshalers to accept what they accepted when the rows were encoded.
 func (f *FileRows) MayNotDecode(rows []byte) bool {
-	return f.changed || !f.transparent && bytes.Contains(rows, appendTag(nil, tagTyped))
+	return f.changed || f.hasAny && hasTag(rows, tagTyped)
 }
+
+// MayUnmarshal reports whether decoding some rows might call an unmarshaler. Otherwise nothing else refers to the
+// memory of their values.
+func (f *FileRows) MayUnmarshal(rows []byte) bool {
+	byMarshaler := func(m marshaler) bool { return hasTag(rows, m.tag) }
+	return (f.changed || !f.transparent) && slices.ContainsFunc(allMarshalers, byMarshaler)
+}
+
+// hasTag may also find the bytes of the tag within a string or a number.
+func hasTag(data []byte, tag uint64) bool { return bytes.Contains(data, appendTag(nil, tag)) }
 
 // AppendKey appends the encoding of a key to b.
 func (f *FileRows) AppendKey(b []byte, key reflect.Value) ([]byte, error) {
@@ -148,9 +162,6 @@ func (f *FileRows) ReadValue(data []byte, value reflect.Value) (stored string, r
 	value.SetZero()
 	d := &f.decoder
 	*d = decoder{reader: reader{rest: data}, rules: f.rules, gaps: d.gaps[:0]}
-	if !f.changed && f.readExact(value) {
-		return "", d.rest, nil
-	}
 	unknown, err := d.value(f.value, value)
 	switch {
 	case d.damaged || errors.Is(err, errDamaged):
@@ -166,28 +177,4 @@ func (f *FileRows) ReadValue(data []byte, value reflect.Value) (stored string, r
 		}
 	}
 	return string(data[:len(data)-len(d.rest)]), d.rest, nil
-}
-
-// readExact decodes a struct that has exactly the fields of this build, as nearly all rows do. It compares their names
-// in place, and keeps no record of them. For any other item it restores the decoder and v, and reports false.
-func (f *FileRows) readExact(v reflect.Value) bool {
-	d, p := &f.decoder, f.value
-	if p.class != classStruct || d.major() != majorMap {
-		return false
-	}
-	start := d.reader
-	exact := d.length(majorMap) == len(p.fields)
-	for i := 0; exact && i < len(p.fields); i++ {
-		field := p.fields[i]
-		if d.rest, exact = bytes.CutPrefix(d.rest, field.key); exact {
-			unknown, err := d.field(p, field, field.in(v))
-			exact = unknown == nil && err == nil
-		}
-	}
-	if exact && !d.damaged {
-		return true
-	}
-	d.reader = start
-	v.SetZero()
-	return false
 }
