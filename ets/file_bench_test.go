@@ -48,8 +48,9 @@ func benchmarkFile[V anything](b *testing.B, name string, value func(int) V) {
 	})
 	b.Run(name+"/load", func(b *testing.B) {
 		for b.Loop() {
-			_ = s.DeleteAll()
-			must[int](b)(s.Load(path))
+			fresh := must[*Set[int, V]](b)(NewSet[int, V](s.info.node, ""))
+			must[int](b)(fresh.Load(path))
+			_ = fresh.Drop()
 		}
 	})
 }

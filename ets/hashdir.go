@@ -76,8 +76,9 @@ func (x *hashIndex[K, V]) put(b *block[K, V]) {
 	}
 }
 
+// full is true before the block would grow, which would move all its rows once more.
 func (d *hashDir[K, V]) full(b *block[K, V]) bool {
-	return b.rows.count() > hashMost && b.depth < hashDeepest
+	return b.rows.count() >= hashMost && b.depth < hashDeepest
 }
 
 func (d *hashDir[K, V]) sparse(b *block[K, V]) bool {
@@ -87,7 +88,8 @@ func (d *hashDir[K, V]) sparse(b *block[K, V]) bool {
 // split puts two blocks in the place of b, each with half of its keys. With the structure and b locked.
 func (d *hashDir[K, V]) split(b *block[K, V], _ K) {
 	bit := uint64(1) << (63 - b.depth)
-	half := [2]*block[K, V]{d.block(b.prefix, b.depth+1, hashMost/2, b.epoch), d.block(b.prefix|bit, b.depth+1, hashMost/2, b.epoch)}
+	// With room for just half of the rows, each would have to grow at the next insert.
+	half := [2]*block[K, V]{d.block(b.prefix, b.depth+1, hashMost, b.epoch), d.block(b.prefix|bit, b.depth+1, hashMost, b.epoch)}
 	b.rows.each(func(k K, v V) bool {
 		to := half[0]
 		if d.hash(k)&bit != 0 {
