@@ -7,5 +7,6 @@ package erlfile
 import "github.com/banyan-go/banyan/internal/sentinel"
 
 func init() {
+	sentinel.Name("erlfile.ErrFewerRows", ErrFewerRows)
 	sentinel.Name("erlfile.ErrFormat", ErrFormat)
 }
