@@ -74,7 +74,8 @@ func (f *frames) Read(p []byte) (int, error) {
 			return 0, io.EOF
 		}
 		var err error
-		if f.rest, err = f.next(); err != nil {
+		f.rest, err = f.next()
+		if err != nil {
 			return 0, err
 		}
 	}

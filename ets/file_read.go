@@ -42,7 +42,8 @@ func read[K, V any](file io.ReaderAt, i *info, visit func(*fileRow[K, V]) error)
 	if err != nil {
 		return err
 	}
-	if stream, _, err = openStream(file, i); err != nil {
+	stream, _, err = openStream(file, i)
+	if err != nil {
 		return err
 	}
 	if version < fileVersion {
@@ -66,7 +67,8 @@ func checkStream[K, V any](stream *frames, rows *codec.FileRows) (schemas fileSc
 	if err := stream.readBatch(&batch); err != nil {
 		return schemas, readError(err)
 	}
-	if schemas, err = admit(rows, batch.Bytes()); err != nil {
+	schemas, err = admit(rows, batch.Bytes())
+	if err != nil {
 		return schemas, err
 	}
 	if err := readRows(stream, rows, rows.MayNotDecode, func(*fileRow[K, V]) error { return nil }); err != nil {
@@ -119,13 +121,16 @@ func readRows[K, V any](stream *frames, rows *codec.FileRows, wanted func(batch 
 		}
 		r.private = !rows.MayUnmarshal(batch.Bytes())
 		for rest := batch.Bytes(); len(rest) > 0; {
-			if r.expiry, rest, err = readExpiry(rest); err != nil {
+			r.expiry, rest, err = readExpiry(rest)
+			if err != nil {
 				return err
 			}
-			if rest, err = rows.ReadKey(rest, key); err != nil {
+			rest, err = rows.ReadKey(rest, key)
+			if err != nil {
 				return decodeError(err)
 			}
-			if r.stored, rest, err = rows.ReadValue(rest, value); err != nil {
+			r.stored, rest, err = rows.ReadValue(rest, value)
+			if err != nil {
 				return rowError(key, decodeError(err))
 			}
 			if err := visit(r); err != nil {

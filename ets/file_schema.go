@@ -69,7 +69,8 @@ func admit(rows *codec.FileRows, batch []byte) (f fileSchemas, err error) {
 	}
 	history := make([]codec.Schema, len(f.All))
 	for n, data := range f.All {
-		if history[n], err = codec.ParseSchema(data); err != nil {
+		history[n], err = codec.ParseSchema(data)
+		if err != nil {
 			return f, errSchemas
 		}
 	}

@@ -73,7 +73,8 @@ func TestEmptiedTableIsSmall(t *testing.T) {
 						_ = s.Insert(k, round)
 					}
 					audit(t, s.core)
-					if empty(s); s.Len() != 0 {
+					empty(s)
+					if s.Len() != 0 {
 						t.Fatalf("%s: %d rows are left", name, s.Len())
 					}
 					wantSmall(t, name, s.core)
