@@ -10,10 +10,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/liveness"
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -51,6 +54,26 @@ func (s *server) tellBuild(tx *Tx, id uint64) error {
 		return err
 	}
 	return buildsTable.Put(tx, id, buildRow{RAM: id, Reads: newestVersion})
+}
+
+// putTokens writes the row that every admission of a node reads. 116a1a9d checks the version only when it starts, and
+// may have been without a lease during the upgrade. So from then on the row has a form that it cannot read.
+func putTokens(tx *Tx, row tokensRow) error {
+	if databaseOf(tx.db).server == nil {
+		return tokensTable.Put(tx, tokensKey, row)
+	}
+	version, err := versionTable.Get(tx, versionKey)
+	if err != nil {
+		return err
+	}
+	if version.Now < txn.VersionTables {
+		return tokensTable.Put(tx, tokensKey, row)
+	}
+	value, err := codec.MarshalWithin(reflect.ValueOf(row), codec.Limit{})
+	if err != nil {
+		return err
+	}
+	return tx.write(txn.Write{Key: tokensTable.at(tokensKey), Value: value})
 }
 
 // livingNodes returns the incarnations that are up, in the form that readsOf takes.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/etf"
 )
 
 // Convert migrates a table to new key or value types, or to new options, by calling f for each stored row. Use it
@@ -28,8 +30,9 @@ import (
 // the table stays unavailable until Convert is called again. Several nodes may call it concurrently: the last
 // caller converts the table, and the others wait for it.
 //
-// Convert returns ErrNoTable if the table does not exist, and ErrType if the stored keys are not of type K or if f
-// returns the same key for two rows.
+// Convert returns ErrNoTable if the table does not exist. It returns ErrType if the stored keys are not of type K, if
+// V does not fit the stored values or lacks a field that [DropFields] does not name, or if f returns the same key for
+// two rows.
 func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row[K, V]) Row[L, W], options ...TableOption) error {
 	if err := convert(ctx, d, name, f, options); err != nil {
 		return fmt.Errorf("db: convert table %q: %w", name, err)
@@ -48,8 +51,13 @@ func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Ro
 	if err != nil {
 		return err
 	}
+	dropped := to.core.values.dropped
+	to.core.values.dropped = nil // the new table has no past
+	if err := to.core.describeValues(ctx, d, &want); err != nil {
+		return err
+	}
 	for wait := patience; ; wait *= 2 {
-		old, done, err := d.closeTable(ctx, name, from.core.key, want)
+		old, done, err := d.closeTable(ctx, name, &from.core, want, dropped)
 		if done || err != nil {
 			return err
 		}
@@ -134,7 +142,8 @@ func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[
 
 // closeTable takes a table's marks away, so that no transaction that uses it commits any more. It is done if the table
 // is as it is wanted.
-func (d *database) closeTable(ctx context.Context, name string, key keyCodec, want definition) (ref tableRef, done bool, err error) {
+func (d *database) closeTable(ctx context.Context, name string, from *untypedTable, want definition, dropped []string) (ref tableRef, done bool, err error) {
+	key := from.key
 	err = d.update(ctx, func(tx *Tx) error {
 		b, ok, err := tx.get(definitionKey(name))
 		if err == nil && !ok {
@@ -155,14 +164,18 @@ func (d *database) closeTable(ctx context.Context, name string, key keyCodec, wa
 		if have.Key != key.sig || have.Fields != "" && moved(strings.Trim(have.Fields, "{}"), strings.Trim(key.names, "{}")) {
 			return fmt.Errorf("%w: its keys are %s %s, and are to be read as %s %s", ErrType, have.Key, have.Fields, key.sig, key.names)
 		}
+		if err := from.admitSource(have, dropped); err != nil {
+			return err
+		}
 		return tx.unmark(ref)
 	})
 	return ref, done, err
 }
 
 // orderOf are the names of a value's fields if its encoded form tells them by their order: if it is a tuple.
-func orderOf(t reflect.Type, encoded []byte) string {
+func orderOf(t reflect.Type) string {
 	const smallTuple, largeTuple = 104, 105
+	encoded, _ := etf.Marshal(reflect.Zero(t).Interface()) // a type without a term has no order
 	if t.Kind() != reflect.Struct || len(encoded) < 2 || encoded[1] != smallTuple && encoded[1] != largeTuple {
 		return ""
 	}

@@ -14,6 +14,8 @@ type TableOption interface{ apply(*tableOptions) error }
 type tableOptions struct {
 	def  definition
 	part any // func(K) []byte; nil: of the whole key
+
+	dropped []string // see DropFields
 }
 
 // ValueType says under which name the type of a table's values is written down, for a type that has got another name, or another package, since the table was made: as ErrType

@@ -3,17 +3,19 @@
 package db
 
 // Package etf encodes some values that it cannot decode into their Go type, because the receiver of a message may be an
-// Erlang process. In a table such a value would be lost. NewTable therefore inspects the value type once. If the type
-// does not guarantee that its values decode, Put decodes each value before it writes it.
+// Erlang process. As a row, such a term would be lost. NewTable therefore inspects the value type once. If the type does
+// not guarantee that its terms decode, Put decodes each one before it writes it. See table_value.go for when it does.
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -37,13 +39,13 @@ const (
 )
 
 // checkReadBack returns an error if encoded, the encoding of v, would not read back.
-func (t *untypedTable) checkReadBack(v typedValue, encoded []byte) error {
+func (t *untypedTable) checkReadBack(rows *codec.Rows, v typedValue, encoded []byte) error {
 	decoded := reflect.New(t.valueType)
-	if err := etf.Unmarshal(encoded, decoded.Interface()); err != nil {
+	if _, err := rows.Decode(encoded, decoded.Interface()); err != nil {
 		return fmt.Errorf("the value could not be read back: %w; %s", err, strings.Join(t.readBack.remedies, "; "))
 	}
 	back := decoded.Elem().Interface()
-	if t.readBack.oneWay == "" || reflect.DeepEqual(v, back) {
+	if t.readBack.oneWay == "" && rows.Direct() || reflect.DeepEqual(v, back) {
 		return nil
 	}
 	// The values also differ in harmless ways, such as empty and nil slices. Their terms do not.
@@ -51,11 +53,13 @@ func (t *untypedTable) checkReadBack(v typedValue, encoded []byte) error {
 	if err != nil {
 		return err
 	}
-	if read, err := etf.TermOf(back); err != nil || !etf.Equal(written, read) {
-		return fmt.Errorf("the value would read back changed: %s has MarshalTerm but no UnmarshalTerm: add one",
-			t.readBack.oneWay)
+	switch read, err := etf.TermOf(back); {
+	case err == nil && etf.Equal(written, read):
+		return nil
+	case t.readBack.oneWay == "":
+		return errors.New("the value would read back changed, because the fields of a tuple have changed: that " + needsVersion)
 	}
-	return nil
+	return fmt.Errorf("the value would read back changed: %s has MarshalTerm but no UnmarshalTerm: add one", t.readBack.oneWay)
 }
 
 // checkCounter returns an error if by is not stored as the integer that Add would write.

@@ -14,9 +14,10 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/codec"
 )
 
-// Tools know neither the types of keys nor those of values: keys are read by what is written down of their type, values as the terms that they are. As JSON
+// Tools know neither the types of keys nor those of values: keys are read by what is written down of their type, values by their encoding. As JSON
 // a key of several fields is an array, one of bytes their hexadecimal digits.
 
 // keyType makes a Go type of what is written down of a key's.
@@ -171,6 +172,11 @@ func must(b []byte, err error) []byte {
 
 // valueText is a stored value as JSON. What is no JSON is a string of what Erlang would print.
 func valueText(stored []byte) string {
+	if !codec.IsTerm(stored) {
+		if text := codec.JSON(stored); text != nil {
+			return string(text)
+		}
+	}
 	var t any
 	if err := etf.Unmarshal(stored, &t); err != nil {
 		return string(must(json.Marshal(fmt.Sprintf("%x: %v", stored, err))))

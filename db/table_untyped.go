@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/clone"
 )
 
@@ -25,7 +24,8 @@ type untypedTable struct {
 
 	key                keyCodec
 	keyType, valueType reflect.Type
-	readBack           readBack // what Put verifies
+	readBack           readBack // what Put verifies of a term
+	values             tableValues
 	// cachedType is the type of a pointer to a value, if callers of Dirty may share one decoded value.
 	cachedType reflect.Type
 
@@ -60,10 +60,6 @@ func (t *untypedTable) setTypes(key, value reflect.Type, options []TableOption) 
 	if err := t.setCodecs(key, value); err != nil {
 		return o, err
 	}
-	encoded, err := etf.Marshal(reflect.Zero(value).Interface())
-	if err != nil {
-		return o, err
-	}
 	for _, opt := range options {
 		if err := opt.apply(&o); err != nil {
 			return o, err
@@ -75,7 +71,8 @@ func (t *untypedTable) setTypes(key, value reflect.Type, options []TableOption) 
 	o.def.Key = t.key.sig
 	o.def.Value = cmp.Or(o.def.Value, value.String())
 	o.def.Fields = cmp.Or(o.def.Fields, t.key.names)
-	o.def.Order = orderOf(value, encoded)
+	o.def.Order = orderOf(value)
+	t.values.dropped = o.dropped
 	return o, nil
 }
 
@@ -89,6 +86,11 @@ func (t *untypedTable) bind(ref tableRef) {
 // open binds the table to its stored definition, which it creates if there is none.
 func (t *untypedTable) open(ctx context.Context, db *DB, name string, def definition) error {
 	d := databaseOf(db)
+	if !isOwnTable(name) {
+		if err := t.describeValues(ctx, d, &def); err != nil {
+			return err
+		}
+	}
 	ref, err := d.define(ctx, name, def)
 	if err != nil {
 		return err
@@ -99,6 +101,11 @@ func (t *untypedTable) open(ctx context.Context, db *DB, name string, def defini
 		t.cachedType = reflect.PointerTo(t.valueType)
 	}
 	t.newest.Store(ref.revised)
+	if t.values.typ != nil {
+		if err := t.admitValues(ctx, def.Schemas[0]); err != nil {
+			return err
+		}
+	}
 	t.copy, err = d.copyOf(&ref)
 	return err
 }

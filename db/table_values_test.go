@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/etf"
 )
 
@@ -123,8 +124,15 @@ func wantBack[V anything](t *testing.T, d *DB, v, want V) {
 	}
 }
 
-func TestPutRefusesUnreadableValues(t *testing.T) {
+// openBeforeUpgrade returns a database that writes only what 116a1a9d can read.
+func openBeforeUpgrade(t *testing.T) *DB {
 	d := openOn(t, vfs.NewMem())
+	setVersion(t, d, txn.VersionSplits)
+	return d
+}
+
+func TestPutRefusesUnreadableTerms(t *testing.T) {
+	d := openBeforeUpgrade(t)
 	wantRefused(t, d, drawing{[]shape{square{1}, rectangle{1, 2}}}, "drawing.Shapes[1]", "without a name")
 	wantRefused[shape](t, d, rectangle{1, 2}, "without a name")
 	wantRefused(t, d, box[grade]{1}, ".V", "UnmarshalTerm")
@@ -134,12 +142,12 @@ func TestPutRefusesUnreadableValues(t *testing.T) {
 	wantRefused(t, d, etf.Map{{Key: 1, Value: 1}, {Key: 1, Value: 2}}, "same key twice")
 	wantRefused(t, d, map[anything]int{1: 1, int8(1): 2}, "same key twice")
 	undefined := etf.Atom("undefined")
-	wantRefused(t, d, map[*etf.Atom]int{nil: 1, &undefined: 2}, "same key twice")
+	wantRefused(t, d, map[*etf.Atom]int{nil: 1, &undefined: 2}, "[key]", "use an id")
 	wantRefused(t, d, errorCode(1), "errorCode", "field of a struct")
-	wantRefused(t, d, []banyan.Ref[square]{{}}, "[0]", "instead of a Ref")
+	wantRefused(t, d, []banyan.Ref[square]{{}}, "[]", "banyan.Ref cannot be read back")
 	wantRefused(t, d, math.NaN(), "no float")
 	wantRefused(t, d, time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC), "out of range")
-	wantRefused(t, d, big.NewRat(1, 3), "not registered")
+	wantRefused(t, d, big.NewRat(1, 3), "not registered", "banyan db upgrade")
 
 	var deep *chain
 	for range 40_000 {
@@ -148,9 +156,10 @@ func TestPutRefusesUnreadableValues(t *testing.T) {
 	wantRefused(t, d, deep, "nested")
 }
 
-// TestValuesReadBack pins the db column of "What reads back" in docs/tables.md.
-func TestValuesReadBack(t *testing.T) {
-	d := openOn(t, vfs.NewMem())
+// Until the database is upgraded, a program gets what it got from 116a1a9d.
+func TestTermsReadBack(t *testing.T) {
+	d := openBeforeUpgrade(t)
+	wantBack(t, d, struct{}{}, struct{}{})
 	wantBack(t, d, map[string]int{}, nil)
 	wantBack(t, d, []int{}, nil)
 	wantBack(t, d, []byte{}, nil)
@@ -170,7 +179,7 @@ func TestValuesReadBack(t *testing.T) {
 	addr := netip.MustParseAddr("192.0.2.1")
 	wantBack(t, d, endpoint{addr, 1}, endpoint{Addr: addr})
 	wantBack(t, d, offer{Price{5}, "kept"}, offer{Price{5}, "kept"})
-	wantBack(t, d, cached{Price{5}, "lost"}, cached{Price: Price{5}})
+	wantRefused(t, d, cached{Price{5}, "lost"}, "field note", "unexported")
 	wantBack(t, d, annotated{2}, annotated{2})
 	wantBack(t, d, decimal(7), 7)
 	wantBack(t, d, banyan.PID{}, banyan.PID{})
@@ -237,6 +246,8 @@ func TestAddToRetypedRow(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	before, other := table[int, float64](t, d, "totals"), partitioned[int, int](t, d, "other")
 	update(t, d, func(tx *Tx) error { return before.Put(tx, 1, 1.5) })
+	forgetSchemas(t, d, "totals")
+	update(t, d, func(tx *Tx) error { return tx.write(txn.Write{Key: before.at(3), Value: must(etf.Marshal(1))}) })
 	after, err := NewTable[int, int64](t.Context(), d, "totals", ValueType("float64"))
 	if err != nil {
 		t.Fatal(err)
@@ -338,10 +349,8 @@ type (
 	accountRenamed   struct{ Cents, Limit int }
 	accountRetyped   struct{ Balance string }
 	accountTagged    struct {
-		Cents int `etf:"balance"`
-	}
-	accountRequired struct {
-		Cents int `etf:",required"`
+		Cents int `place:"Balance" etf:"balance"`
+		Limit int
 	}
 	turnedRectangle struct{ H, W int }
 	longerRectangle struct{ W, H, D int }
@@ -354,7 +363,6 @@ func init() {
 	banyan.RegisterType[accountRenamed]("#{}")
 	banyan.RegisterType[accountRetyped]("#{}")
 	banyan.RegisterType[accountTagged]("#{}")
-	banyan.RegisterType[accountRequired]("#{}")
 	banyan.RegisterType[turnedRectangle]("rectangle")
 	banyan.RegisterType[longerRectangle]("rectangle")
 }
@@ -370,60 +378,6 @@ func wantRow[V anything](t *testing.T, tb *Table[int, V], want V) {
 	if got, _, err := lookupInView(t.Context(), tb, 1); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
-}
-
-func wantReadError[V anything](t *testing.T, tb *Table[int, V]) {
-	t.Helper()
-	if got, _, err := lookupInView(t.Context(), tb, 1); err == nil {
-		t.Errorf("got %+v, want an error", got)
-	}
-}
-
-// TestChangedFields pins the db columns of the table of field changes in docs/formats.md.
-func TestChangedFields(t *testing.T) {
-	d := openOn(t, vfs.NewMem())
-	old, extended := build[accountV1](t, d, "maps"), build[accountExtended](t, d, "maps")
-	update(t, d, func(tx *Tx) error { return old.Put(tx, 1, accountV1{1, 2}) })
-	wantRow(t, extended, accountExtended{1, 2, 0})
-	wantRow(t, build[accountReordered](t, d, "maps"), accountReordered{Balance: 1, Limit: 2})
-	wantRow(t, build[accountRenamed](t, d, "maps"), accountRenamed{0, 2})
-	wantRow(t, build[accountTagged](t, d, "maps"), accountTagged{1})
-	wantReadError(t, build[accountRequired](t, d, "maps"))
-	wantReadError(t, build[accountRetyped](t, d, "maps"))
-
-	// An older build keeps an unknown field when it reads the row, and erases it when it writes the row.
-	update(t, d, func(tx *Tx) error { return extended.Put(tx, 1, accountExtended{1, 2, 3}) })
-	wantRow(t, old, accountV1{1, 2})
-	wantRow(t, extended, accountExtended{1, 2, 3})
-	update(t, d, func(tx *Tx) error { return old.Put(tx, 1, accountV1{1, 2}) })
-	wantRow(t, extended, accountExtended{1, 2, 0})
-
-	// Convert runs only if the name of the value type changes.
-	toCents := func(r Row[int, accountReordered]) Row[int, accountRenamed] {
-		return Row[int, accountRenamed]{r.Key, accountRenamed{100 * r.Value.Balance, r.Value.Limit}}
-	}
-	for _, step := range []struct {
-		name  string
-		cents int
-	}{{"shop.Value", 0}, {"shop.Value v2", 100}} {
-		if err := Convert(t.Context(), d, "maps", toCents, ValueType(step.name)); err != nil {
-			t.Fatal(err)
-		}
-		wantRow(t, partitioned[int, accountRenamed](t, d, "maps", ValueType(step.name)), accountRenamed{step.cents, 2})
-	}
-
-	tuples, nested := build[rectangle](t, d, "tuples"), build[[]rectangle](t, d, "nested")
-	pointers := build[*rectangle](t, d, "pointers")
-	update(t, d, func(tx *Tx) error {
-		r := rectangle{W: 1, H: 2}
-		return errors.Join(tuples.Put(tx, 1, r), nested.Put(tx, 1, []rectangle{r}), pointers.Put(tx, 1, &r))
-	})
-	wantReadError(t, build[longerRectangle](t, d, "tuples"))
-	if _, err := NewTable[int, turnedRectangle](t.Context(), d, "tuples", ValueType("shop.Value")); !errors.Is(err, ErrType) {
-		t.Errorf("reordered tuple: got %v, want ErrType", err)
-	}
-	wantRow(t, build[[]turnedRectangle](t, d, "nested"), []turnedRectangle{{H: 1, W: 2}})
-	wantRow(t, build[*turnedRectangle](t, d, "pointers"), &turnedRectangle{H: 1, W: 2})
 }
 
 func lookupInView[K, V any](ctx context.Context, table *Table[K, V], k K) (v V, ok bool, err error) {

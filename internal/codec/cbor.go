@@ -142,6 +142,15 @@ func (r *reader) accept(item byte) bool {
 	return true
 }
 
+// acceptItem consumes the encoding of a whole item, if it is next.
+func (r *reader) acceptItem(item []byte) bool {
+	if !bytes.HasPrefix(r.rest, item) {
+		return false
+	}
+	r.rest = r.rest[len(item):]
+	return true
+}
+
 // acceptTag consumes a tag, if it is next.
 func (r *reader) acceptTag(tag uint64) bool {
 	if r.major() != majorTag {

@@ -20,6 +20,8 @@ type decoder struct {
 	inKey bool
 	audit *differences // nil unless it reads a message
 
+	wireKeys bool // it reads a row of a table: see fieldOfTerm
+
 	missing bool  // the input lacked a field
 	drops   bool  // it had one that is dropped
 	gaps    []Gap // without duplicates
@@ -57,6 +59,11 @@ func (d *decoder) decode(p *plan, v reflect.Value, data []byte) (*kept, error) {
 // value returns what the item has beyond the fields of p, or nil.
 func (d *decoder) value(p *plan, v reflect.Value) (k *kept, err error) {
 	switch first := d.peek(); {
+	case first&0xe0 == majorText && p.class == classString: // the commonest items come first
+		v.SetString(string(d.bytes()))
+		return nil, nil
+	case first&0xe0 == majorUint && p.class == classInt:
+		return nil, d.integer(p, v)
 	case first == itemAbsent:
 		d.accept(first)
 		return nil, nil
@@ -104,14 +111,7 @@ func (d *decoder) scalar(p *plan, v reflect.Value) error {
 	case p.class == classBool && (d.peek() == itemTrue || d.peek() == itemFalse):
 		v.SetBool(d.item()[0] == itemTrue)
 	case p.class == classInt && major <= majorNegative:
-		_, n := d.head()
-		if n > math.MaxInt64 || v.OverflowInt(int64(n)) {
-			return fmt.Errorf("the stored number does not fit %v", p.typ)
-		}
-		if major == majorNegative {
-			n = ^n
-		}
-		v.SetInt(int64(n))
+		return d.integer(p, v)
 	case p.class == classUint && major == majorUint:
 		_, n := d.head()
 		if v.OverflowUint(n) {
@@ -137,6 +137,19 @@ func (d *decoder) scalar(p *plan, v reflect.Value) error {
 	default:
 		return d.mismatch(p)
 	}
+	return nil
+}
+
+// integer reads an item of either major type of integers into a signed one.
+func (d *decoder) integer(p *plan, v reflect.Value) error {
+	major, n := d.head()
+	if n > math.MaxInt64 || v.OverflowInt(int64(n)) {
+		return fmt.Errorf("the stored number does not fit %v", p.typ)
+	}
+	if major == majorNegative {
+		n = ^n
+	}
+	v.SetInt(int64(n))
 	return nil
 }
 
@@ -189,9 +202,14 @@ func (d *decoder) list(p *plan, v reflect.Value) (k *kept, err error) {
 		return nil, d.mismatch(p)
 	}
 	n := d.length(majorArray)
-	if v.Kind() == reflect.Slice {
-		v.Set(reflect.MakeSlice(p.typ, 0, min(n, 1024))) // it grows with what has been read
-	} else if n != v.Len() {
+	switch {
+	case v.Kind() == reflect.Slice && n == 0:
+		v.Set(reflect.MakeSlice(p.typ, 0, 0))
+	case v.Kind() == reflect.Slice:
+		v.SetZero()
+		v.Grow(min(n, 1024)) // beyond that, it grows with what has been read
+		v.SetLen(min(n, 1024))
+	case n != v.Len():
 		return nil, fmt.Errorf("the stored list has %d elements, which does not fit %v", n, p.typ)
 	}
 	for i := range n {
@@ -267,16 +285,19 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 	var unknown []byte // of a protobuf message
 	next := 0          // the likely index of the next field
 	for range d.length(majorMap) {
-		if !d.isString() {
-			return nil, fmt.Errorf("the stored value is a map, which does not fit %v", p.typ)
-		}
-		key := d.item()
-		if p.unknown != nil && bytes.Equal(key, unknownKey) && d.isString() {
-			unknown = d.bytes()
-			continue
-		}
-		if next == len(p.fields) || !bytes.Equal(p.fields[next].key, key) {
+		if next == len(p.fields) || !d.acceptItem(p.fields[next].key) {
+			if !d.isString() {
+				return nil, fmt.Errorf("the stored value is a map, which does not fit %v", p.typ)
+			}
+			key := d.item()
+			if p.unknown != nil && bytes.Equal(key, unknownKey) && d.isString() {
+				unknown = d.bytes()
+				continue
+			}
 			i, ok := slices.BinarySearchFunc(p.fields, key, func(f *field, key []byte) int { return bytes.Compare(f.key, key) })
+			if !ok {
+				i, ok = d.fieldOfTerm(p, key)
+			}
 			if !ok {
 				k, err = d.unknown(p, k, key)
 				if err != nil {

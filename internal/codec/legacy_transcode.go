@@ -344,5 +344,10 @@ func memberByKey(layout []member, earlier [][]string, key string) (*member, stri
 			return findMember(layout, name), name
 		}
 	}
+	for i, m := range layout { // package etf ignores place tags
+		if tagged, _, _ := strings.Cut(m.decl.Tag.Get("etf"), ","); tagged == "" && etfFields.FieldKey(m.decl.Name) == key {
+			return &layout[i], ""
+		}
+	}
 	return nil, key
 }

@@ -67,6 +67,18 @@ type History struct {
 	Recent []Schema
 	// Prefix is what precedes a path in place.Drop. Only a message has one.
 	Prefix string
+	// Rows says that the type is that of a table's values, which has other remedies.
+	Rows bool
+}
+
+const remedyConvert = "convert the table with db.Convert, under a new db.ValueType"
+
+// drop returns the declaration that discards a field.
+func (h History) drop(path string) string {
+	if h.Rows {
+		return fmt.Sprintf("db.DropFields(%q)", path)
+	}
+	return fmt.Sprintf("place.Drop(%q)", h.Prefix+path)
 }
 
 // Check returns why t cannot take over the data of earlier builds, or nil.
@@ -125,7 +137,7 @@ func (c *checker) types(s Schema) {
 			has := func(m *field) bool { return m.name == name }
 			if p.class == classInterface && p.typ.NumMethod() > 0 && !slices.ContainsFunc(members, has) && !c.rules.drops(p, name) {
 				c.report(where.path, fmt.Sprintf("may hold the type %q, which is no longer a registered %v: register it by that "+
-					"name, or if no stored value has it, declare place.Drop(%q)", name, p.typ, c.Prefix+where.below(name).path))
+					"name, or if no stored value has it, declare %s", name, p.typ, c.drop(where.below(name).path)))
 			}
 		}
 		return true
@@ -149,6 +161,8 @@ func (c *checker) shadowing(was shape, p *plan, f *field, where location) {
 func (c *checker) retypeRemedy(was shape, p *plan, where location) string {
 	keep := "keep its type"
 	switch {
+	case c.Rows:
+		return keep + ", or " + remedyConvert
 	case where.path == "":
 		return "keep its type, or use a new name"
 	case where.inKey && was.Class == classStruct && p.class == classStruct:

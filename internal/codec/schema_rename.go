@@ -23,7 +23,7 @@ type difference struct {
 func (c *checker) renames(s Schema) {
 	removed, added := c.differences(s)
 	for _, r := range removed {
-		remedy := fmt.Sprintf("or if the old values are not needed, declare place.Drop(%q)", c.Prefix+r.path)
+		remedy := "or if the old values are not needed, declare " + c.drop(r.path)
 		if slices.ContainsFunc(reflect.VisibleFields(r.parent.typ), func(f reflect.StructField) bool {
 			return !f.IsExported() && strings.EqualFold(f.Name, r.name)
 		}) {
@@ -33,7 +33,7 @@ func (c *checker) renames(s Schema) {
 		var paths []string
 		var advice string
 		for _, a := range added {
-			if text := s.renameAdvice(r, a); text != "" {
+			if text := s.renameAdvice(r, a, c.Rows); text != "" {
 				paths, advice = append(paths, a.path), text
 			}
 		}
@@ -81,7 +81,7 @@ func (c *checker) differences(s Schema) (removed, added []difference) {
 }
 
 // renameAdvice says how to keep the data if a looks like the removed field r under another name. Otherwise it is "".
-func (s Schema) renameAdvice(r, a difference) string {
+func (s Schema) renameAdvice(r, a difference, rows bool) string {
 	was, old, now := s.shapes[s.pointee(r.shape)], strings.ToLower(r.name), strings.ToLower(a.name)
 	_, movedOut := was.Fields[a.name]
 	switch alike := s.alike(r.shape, a.field.plan, 0); {
@@ -89,8 +89,12 @@ func (s Schema) renameAdvice(r, a difference) string {
 		return "keep the field where it was (the fields of a struct that is embedded by value count as those of the outer one)"
 	case r.parent != a.parent || !alike && !similarNames(old, now):
 		return ""
+	case !compatible(was, a.field.plan.pointee(), false) && rows:
+		return "keep the old field, " + remedyConvert
 	case !compatible(was, a.field.plan.pointee(), false):
 		return "keep the old field, convert it as docs/state.md shows"
+	case rows:
+		return fmt.Sprintf("tag %s `place:%q` to keep its values", a.field.goPath, r.name)
 	}
 	return fmt.Sprintf("tag %s `place:%q` to keep its values (in a message or reply, add `etf:%q`)", a.field.goPath, r.name,
 		etfFields.FieldKey(r.name))

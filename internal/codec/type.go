@@ -261,14 +261,18 @@ func (t *Type) Unmarshal(data []byte, v reflect.Value, rules *Rules) error {
 }
 
 func (t *Type) unmarshal(d *decoder, data []byte, v reflect.Value) error {
+	_, err := t.unmarshalKept(d, data, v)
+	return err
+}
+
+func (t *Type) unmarshalKept(d *decoder, data []byte, v reflect.Value) (*kept, error) {
 	item, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok && len(data) > 0 && data[0] == termVersion {
 		item = appendBytes(appendTag(nil, tagTerm), data[1:])
 	} else if !ok {
-		return errDamaged
+		return nil, errDamaged
 	}
-	_, err := d.decode(t.plan, v, item)
-	return err
+	return d.decode(t.plan, v, item)
 }
 
 // Read sets the saved fields of the addressable state v that data has, or none after an error.

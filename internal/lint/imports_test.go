@@ -55,7 +55,7 @@ var rooms = []room{
 	{"erlio", []string{"", "etf"}, middle},
 	{"global", []string{"", "etf", "dist"}, middle},
 	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
-	{"db", []string{"", "etf", "supervisor", "internal/pressure"}, middle},
+	{"db", []string{"", "etf", "supervisor", "internal/codec", "internal/pressure"}, middle},
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"db/internal/proof/planted", []string{"internal/test"}, "it has the bugs that tests inject into the database"},
 	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure", "internal/leftover", "internal/pace", "internal/retire"}, middle},
