@@ -36,15 +36,6 @@ func (t *untypedTable) encodeValue(tx *Tx, r *revised, key []byte, v typedValue)
 	return value, nil
 }
 
-// rowError names the row in an error.
-func (t *untypedTable) rowError(key []byte, err error) error {
-	k := reflect.New(t.keyType).Elem()
-	if _, bad := t.key.cut(key[txn.PrefixLen:], k); bad != nil {
-		return tableError(t.name, err)
-	}
-	return fmt.Errorf("db: table %q, key %.80v: %w", t.name, fmt.Sprint(k), err)
-}
-
 func (t *untypedTable) encodeExactly(tx *Tx, r *revised, key []byte, v typedValue) ([]byte, error) {
 	rows, err := t.values.rowsAt(r)
 	if err != nil {
