@@ -336,9 +336,9 @@ func TestMisuse(t *testing.T) {
 	if _, err := NewTable[[]string, int](t.Context(), d, "u"); err == nil {
 		t.Error("a slice is a key")
 	}
-	type unregistered struct{ A int }
-	if _, err := NewTable[string, unregistered](t.Context(), d, "u"); err == nil {
-		t.Error("a type that is not registered is a value")
+	type unstorable struct{ F func() }
+	if _, err := NewTable[string, unstorable](t.Context(), d, "u"); err == nil {
+		t.Error("a struct with a function is a value")
 	}
 	big := table[string, []byte](t, d, "big")
 	if err := d.Update(t.Context(), func(tx *Tx) error { return big.Put(tx, "a", make([]byte, 5<<20)) }); !errors.Is(err, ErrTooLarge) {
