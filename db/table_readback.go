@@ -3,8 +3,8 @@
 package db
 
 // Package etf encodes some values that it cannot decode into their Go type, because the receiver of a message may be an
-// Erlang process. As a row, such a term would be lost. NewTable therefore inspects the value type once. If the type does
-// not guarantee that its terms decode, Put decodes each one before it writes it. See table_value.go for when it does.
+// Erlang process. As a row, such a term would be lost. NewTable therefore inspects the value type once. If the type
+// does not guarantee that its terms decode, Put decodes each one first. table_value.go says which values are terms.
 
 import (
 	"cmp"
