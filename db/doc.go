@@ -17,9 +17,9 @@
 // # Choose keys and values
 //
 // A key is a string, a number, a bool, an array of bytes, or a struct of these. Rows are ordered by key, field by
-// field. A value is anything that package etf encodes; structs need banyan.RegisterType. Put rejects a value that could
-// not be read back. Some values are normalized: an empty map reads back as nil, and a time in UTC. docs/tables.md lists
-// them.
+// field. A value reads back equal, or is refused: its type by NewTable, and the value by Put. Values follow the rules of
+// the states of entities in docs/state.md, so an older build keeps the fields that it does not know, and NewTable
+// refuses a change of the type that would lose data. See [DropFields] and [Convert].
 //
 // # Write in a transaction
 //

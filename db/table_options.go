@@ -16,6 +16,7 @@ type tableOptions struct {
 	def  definition
 	part any // func(K) []byte; nil: of the whole key
 
+	dropped []string // see DropFields
 	indexes []*index
 }
 
