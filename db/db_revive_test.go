@@ -154,7 +154,7 @@ func TestVainRevivalLeavesNothing(t *testing.T) {
 		if err := d.openDisk(r); !errors.Is(err, syscall.EIO) || r.log == nil {
 			t.Fatal(err)
 		}
-		if err := r.abandon(); err != nil {
+		if err := r.close(); err != nil {
 			t.Error(err)
 		}
 	})

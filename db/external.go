@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -132,6 +133,8 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	close(m.ready)
 	m.run(m.storeAudit)
 	s.stopAlarms = m.raiseAlarms()
+	m.life.started.Store(true)
+	nodelocal.Set(node, m)
 	return d.DB, nil
 }
 

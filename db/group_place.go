@@ -70,6 +70,7 @@ func (m *member) tend(ctx context.Context) {
 		}
 		r := m.roster()
 		m.look(r.rows)
+		m.watchOutage()
 		m.resumeIfUndrained()
 		m.publishProfile(r)
 		was := stalled

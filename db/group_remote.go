@@ -98,6 +98,9 @@ func (s *spread) majority() bool {
 
 // attempt is ctx until the group's majority is known to be away. Then it gives the error that says so.
 func (s *spread) attempt(ctx context.Context) (context.Context, context.CancelFunc, error) {
+	if s.m.needsOwnDisk(s.group) {
+		return nil, nil, host.ErrStopped
+	}
 	s.mu.Lock()
 	whole := s.whole
 	s.mu.Unlock()

@@ -23,6 +23,7 @@ type seen struct {
 	term, leader uint64 // leader: a replica; 0: none is known
 	here         bool   // it is the one in this process
 	conf         state.Conf
+	confAt       uint64          // an index at which conf was in force
 	lost         string          // why the replica here does not run
 	absent       map[uint64]bool // replicas elsewhere that are lost
 }
@@ -65,9 +66,9 @@ func (w *watch) Lost(group, replica uint64, why string) {
 }
 
 // Conf implements host.Events.
-func (w *watch) Conf(group uint64, _ uint64, conf state.Conf) {
+func (w *watch) Conf(group, index uint64, conf state.Conf) {
 	w.change(group, func(s *seen) {
-		s.conf, s.lost = conf, ""
+		s.conf, s.confAt, s.lost = conf, index, ""
 		for id := range s.absent {
 			if _, ok := conf.Member(id); !ok {
 				delete(s.absent, id)
@@ -83,13 +84,15 @@ func (w *watch) Gone(group, _ uint64) {
 	w.mu.Unlock()
 }
 
+const lostWithDisk = "its disk has failed"
+
 // died: the disk has failed, and no replica on it runs.
 func (w *watch) died() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for g := range w.groups {
-		if !txn.ClassOf(g).InRAM() {
-			delete(w.groups, g)
+	for g, s := range w.groups {
+		if !txn.ClassOf(g).InRAM() { // the members remain known, for needsOwnDisk
+			w.groups[g] = &seen{conf: s.conf, confAt: s.confAt, lost: lostWithDisk, absent: map[uint64]bool{}}
 		}
 	}
 }

@@ -189,7 +189,7 @@ func answerLater[A any](d *rpcServer, self *banyan.Self, f func(ctx context.Cont
 	select {
 	case <-d.m.ready:
 	default:
-		return none, errNotReady
+		return none, d.m.explain(errNotReady)
 	}
 	l := banyan.Defer[A](self)
 	d.m.run(func(ctx context.Context) {

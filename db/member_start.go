@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/stophook"
 	"github.com/banyan-go/banyan/supervisor"
@@ -100,6 +101,8 @@ func (o *Options) defaults() error {
 // If a file is damaged, Start waits until the other nodes have intact copies of everything. It then moves the node's
 // files to the subdirectory "damaged", and joins as a new node. If it gives up, the error wraps [ErrDamaged].
 //
+// While too few nodes are there, Start waits. The log, "banyan db status" and its error name those that it needs.
+//
 // Errors: ErrOtherDatabase, if a node that is linked serves another database than the one in the folder; ErrLeft; that of ctx; those of Open.
 //
 // When the node drains, it hands over its votes, and Undrain takes that back. If the node has a system monitor, the
@@ -144,6 +147,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err := m.supervise(rpcName, supervisor.Worker(rpcName, m.newServer, supervisor.With(banyan.Name(rpcName)))); err != nil {
 		return nil, fmt.Errorf("db: %w", err)
 	}
+	nodelocal.Set(node, m) // for Of; only one database of a node gets the name above
 	create, err := m.seek(ctx)
 	if err != nil {
 		return nil, err
@@ -153,6 +157,9 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 		return nil, fmt.Errorf("db: %w", err)
 	}
 	if err := m.begin(ctx); err != nil {
+		if ctx.Err() != nil {
+			err = m.explain(err)
+		}
 		return nil, err
 	}
 	if err := m.startLease(); err != nil {
@@ -264,8 +271,7 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 	if m.db.cluster() == 0 && len(groups) > 0 {
 		return true, nil // a creation that a crash broke off
 	}
-	defer m.sayWait("waiting for a node that has a database, or for all initial nodes",
-		func() []banyan.Atom { return m.options.Expect })()
+	waiting := seekLog{m: m}
 	for {
 		mine := m.db.cluster()
 		found, empty, twin := m.survey(ctx)
@@ -291,8 +297,17 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 		if len(found) == 0 && m.creates(empty) && !m.db.hasKept() { // a repair only joins
 			return true, nil
 		}
+		if len(found) == 0 {
+			err = m.awaited(empty)
+		}
+		if ctx.Err() == nil { // otherwise nobody could answer
+			waiting.note(err)
+		}
 		if over := m.db.rest(ctx, seekEvery); over != nil {
-			return false, fmt.Errorf("db: no database was found: %w", errors.Join(over, err))
+			if why := m.outage.seeking.Load(); why != nil {
+				err = *why
+			}
+			return false, fmt.Errorf("db: no database was found: %w: %w", over, err)
 		}
 	}
 }
@@ -489,7 +504,6 @@ func (m *member) supervise(name string, children ...supervisor.Item) error {
 
 // begin waits until the database answers, and makes sure that it knows this node as it is.
 func (m *member) begin(ctx context.Context) error {
-	defer m.sayWait("waiting for a quorum of the database's nodes", m.knownNodes)()
 	for {
 		err := m.db.update(ctx, m.appear)
 		for _, g := range groups() {
@@ -511,7 +525,7 @@ func (m *member) begin(ctx context.Context) error {
 			return m.copyOf(twin)
 		}
 		if over := m.db.rest(ctx, tick); over != nil { // an attempt fails at once if the other nodes refuse connections
-			return errors.Join(err, over)
+			return fmt.Errorf("db: start: %w: %w", over, err)
 		}
 	}
 }
@@ -553,6 +567,7 @@ func (m *member) stop() {
 
 // stopWork stops the goroutines and processes.
 func (m *member) stopWork() {
+	m.unregister()
 	m.starting.Lock()
 	m.cancel()
 	m.starting.Unlock()

@@ -49,7 +49,7 @@ func TestStartSaysWhomItWaitsFor(t *testing.T) {
 			defer cancel()
 			return start(ctx, sim.Node(name), fs[name], Options{Dir: "db", Expect: sims(names)})
 		}
-		if _, err := open(names[0], 5*time.Second); err == nil || !log.has("for all initial nodes") || !log.has("others=\"n2@sim, n3@sim\"") {
+		if _, err := open(names[0], 5*time.Second); err == nil || !log.has("for all initial nodes") || !log.has("start n2@sim, n3@sim") {
 			t.Error(err)
 		}
 		sim.Connect()

@@ -30,6 +30,7 @@ func NewTable[K, V any](ctx context.Context, d *DB, name string, options ...Tabl
 	if err != nil {
 		return nil, tableError(name, err)
 	}
+	rememberTable(d, name, t)
 	return t, nil
 }
 

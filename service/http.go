@@ -102,7 +102,7 @@ func (s *Service) healthOptions() health.Options {
 	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
 		func(context.Context) error {
 			if what := s.waiting.Load(); !s.ready.Load() && what != nil {
-				return errors.New("the service is starting: it is waiting for " + *what)
+				return errors.New("the service is starting: it is waiting for " + *what + dbHooks.Awaited(s.Node))
 			} else if !s.ready.Load() {
 				return outcome.ErrStarting
 			}

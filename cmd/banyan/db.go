@@ -56,7 +56,7 @@ func dbStatusCommand() *cobra.Command {
 		Use: "status", Short: "Show the status of the database's nodes or Raft groups", Args: cobra.NoArgs,
 		Long: `Status lists the nodes of the database. It then reports how many more node failures the cluster can
 tolerate, whether it would survive the loss of a zone, and the progress of replicas that are
-catching up.
+catching up. Without a quorum, it names the nodes that are needed on standard error.
 
 LEADS, VOTES and LEARNS count the Raft groups in which a node is the leader, a voter or a learner.
 One group holds the system tables. A node that is "gone" has been removed. Add "-o wide" to show
@@ -71,6 +71,10 @@ zones.`,
 				if why := leaderless(st); why != "" {
 					fmt.Fprintln(c.ErrOrStderr(), "banyan: "+why)
 				}
+				r, noResilience := i.Resilience(ctx)
+				if r.Outage != "" {
+					fmt.Fprintln(c.ErrOrStderr(), "banyan: "+printable(r.Outage))
+				}
 				if groups {
 					return dbGroupTable(st).print(c.OutOrStdout(), f)
 				}
@@ -83,8 +87,7 @@ zones.`,
 					table.cols = func(n dbNode) []string { return []string{n.Name, fmt.Sprint(n.Number), n.State, n.Database} }
 					return table.print(c.OutOrStdout(), f)
 				}
-				r, err := i.Resilience(ctx)
-				if err != nil || len(st.Nodes) == 1 { // the list is of use without it
+				if noResilience != nil || len(st.Nodes) == 1 { // the list is of use without it
 					return table.print(c.OutOrStdout(), f)
 				}
 				for n := range table.list {

@@ -87,6 +87,10 @@ func (l Life) tableFiles() (names []string, err error) {
 	if err := l.Err(); err != nil {
 		return nil, err
 	}
+	if err := l.Enter(); err != nil {
+		return nil, err
+	}
+	defer l.Leave()
 	levels, err := l.db.SSTables()
 	for _, t := range slices.Concat(levels...) {
 		names = append(names, l.guard.PathJoin(l.guard.dir, t.BackingSSTNum.String()+".sst"))

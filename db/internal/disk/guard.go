@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// ErrDead is what every write to a guarded file system returns after the first that failed. Drop the store, and open it
-// again in a new process: only then is it known what the disk has kept.
+// ErrDead is what every write to a guarded file system returns after the first that failed. Close the store, and open it
+// again: only then is it known what the disk has kept.
 var ErrDead = errors.New("the store is dead after a failed write")
 
 // Guard is a file system that dies of its first failed write.
@@ -29,8 +29,14 @@ type Guard struct {
 	lock    io.Closer    // pebble's, of the folder
 	running atomic.Int64 // what is under way that changes files
 
-	exited   chan struct{} // closed once a goroutine of pebble was stopped; err is then set
-	exitOnce sync.Once
+	// wedged is closed once a call of pebble was broken off, so that pebble cannot be closed. err is then set.
+	wedged           chan struct{}
+	wedgeOnce        sync.Once
+	backgroundErrors atomic.Int64
+
+	writing  sync.Map     // each *guarded that is open for writing
+	uses     atomic.Int64 // the calls between Life.Enter and Life.Leave, plus shut
+	released atomic.Bool  // pebble's Close was called
 
 	// For Life.Purge. Open sets dir and hasWAL.
 	dir         string
@@ -43,17 +49,25 @@ type Guard struct {
 
 // NewGuard guards a file system.
 func NewGuard(fs vfs.FS) *Guard {
-	return &Guard{FS: fs, dead: make(chan struct{}), exited: make(chan struct{}), purging: make(chan struct{}, 1)}
+	return &Guard{FS: fs, dead: make(chan struct{}), wedged: make(chan struct{}), purging: make(chan struct{}, 1)}
 }
 
 // Cause is what the first store died of that did, for people.
 func Cause(errs ...error) string {
-	for _, err := range errs {
-		if err != nil {
-			return strings.TrimPrefix(err.Error(), ErrDead.Error()+": ")
-		}
+	if err := Failure(errs...); err != nil {
+		return strings.TrimPrefix(err.Error(), ErrDead.Error()+": ")
 	}
 	return "it is being opened again"
+}
+
+// Failure returns the first error of stores that is not just the result of Abandon, or nil.
+func Failure(errs ...error) error {
+	for _, err := range errs {
+		if err != nil && !errors.Is(err, errAbandoned) {
+			return err
+		}
+	}
+	return nil
 }
 
 // Dead is closed once the guard has seen a failure.
@@ -77,7 +91,7 @@ func (g *Guard) Fail(what string, err error) error {
 	return g.err
 }
 
-// Wait waits for something that pebble does in the background, which never ends when the store dies.
+// Wait waits for something that pebble does in the background, or for the failure of the store.
 func (g *Guard) Wait(done <-chan struct{}) error {
 	select {
 	case <-done:
@@ -160,23 +174,32 @@ func (g *Guard) Link(old, name string) error {
 	return g.change(func() error { return g.FS.Link(old, name) })
 }
 
-func (g *Guard) open(what string, f func() (vfs.File, error)) (vfs.File, error) {
+func (g *Guard) open(verb, name string, f func() (vfs.File, error)) (vfs.File, error) {
 	var file vfs.File
-	err := g.do(what, func() (err error) { file, err = f(); return err })
+	err := g.do(verb+" "+name, func() (err error) { file, err = f(); return err })
 	if err != nil {
 		return nil, err
 	}
-	return &guarded{file, g, what}, nil
+	opened := &guarded{file, g, name}
+	g.writing.Store(opened, nil)
+	return opened, nil
+}
+
+// closeLeftovers closes the files that pebble has forgotten, as it does with an sstable that it could not finish.
+func (g *Guard) closeLeftovers() {
+	for f := range g.writing.Range {
+		_ = f.(*guarded).Close() // nothing depends on its content
+	}
 }
 
 // Create implements vfs.FS.
 func (g *Guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.create("create "+name, c, func() (vfs.File, error) { return g.FS.Create(name, c) })
+	return g.create(name, c, func() (vfs.File, error) { return g.FS.Create(name, c) })
 }
 
 // create is open for a file that may be one of pebble's log.
-func (g *Guard) create(what string, c vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
-	return g.open(what, func() (vfs.File, error) {
+func (g *Guard) create(name string, c vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
+	return g.open("create", name, func() (vfs.File, error) {
 		f, err := open()
 		if err == nil && c == walCategory && f.Fd() != vfs.InvalidFd {
 			f = newLogFile(f)
@@ -187,7 +210,7 @@ func (g *Guard) create(what string, c vfs.DiskWriteCategory, open func() (vfs.Fi
 
 // OpenReadWrite implements vfs.FS.
 func (g *Guard) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
-	return g.open("open "+name, func() (vfs.File, error) { return g.FS.OpenReadWrite(name, c, opts...) })
+	return g.open("open", name, func() (vfs.File, error) { return g.FS.OpenReadWrite(name, c, opts...) })
 }
 
 // OpenDir implements vfs.FS. Reading is not guarded, syncing is.
@@ -201,7 +224,7 @@ func (g *Guard) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (g *Guard) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.create("reuse "+old, c, func() (vfs.File, error) {
+	return g.create(name, c, func() (vfs.File, error) {
 		if !g.noRecycling.Load() {
 			return g.FS.ReuseForWrite(old, name, c)
 		}
@@ -232,6 +255,11 @@ func (f *guarded) Write(p []byte) (n int, err error) {
 func (f *guarded) WriteAt(p []byte, at int64) (n int, err error) {
 	err = f.g.do("write "+f.name, func() (err error) { n, err = f.File.WriteAt(p, at); return err })
 	return n, err
+}
+
+func (f *guarded) Close() error {
+	f.g.writing.Delete(f)
+	return f.File.Close()
 }
 
 func (f *guarded) Sync() error     { return f.g.do("sync "+f.name, f.File.Sync) }

@@ -28,7 +28,7 @@ type Options struct {
 }
 
 // Open opens a pebble store on a guarded file system. The log of pebble itself marks how far it was synced, so that damage
-// inside of the synced part is an error and not taken for a torn end. Check Guard.Err after each write: see quietWAL.
+// inside of the synced part is an error and not taken for a torn end. Check Guard.Err after each write: see quietFS.
 func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -43,7 +43,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	cache := pebble.NewCache(o.CacheBytes)
 	defer cache.Unref()
 	opts := &pebble.Options{
-		FS:                          g,
+		FS:                          quietFS{g, vfs.NewMem()},
 		Cache:                       cache,
 		MemTableSize:                o.MemTableBytes,
 		FormatMajorVersion:          pebble.FormatWALSyncChunks,
@@ -55,15 +55,12 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 		DisableAutomaticCompactions: o.Manual,
 		Logger:                      logger{g},
 		EventListener: &pebble.EventListener{
-			// Pebble tries a flush that failed again, at once and for ever. This ends its goroutine instead.
-			BackgroundError: func(err error) {
-				_ = g.Fail("background work", err)
-				g.exit()
-			},
-			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("read "+i.Path, Damaged(i.Details)) },
+			BackgroundError: g.backgroundError,
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { _ = g.Fail("read "+i.Path, Damaged(i.Details)) },
 		},
 	}
 	compactions := newScheduler()
+	compactions.dead = g.dead
 	opts.Experimental.CompactionScheduler = compactions
 	// No compaction starts before the store is open: a failed pebble.Open frees its caches under a running one.
 	_, slot := compactions.TrySchedule()
@@ -72,9 +69,6 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	}
 	opts.EnsureDefaults()
 	g.dir, g.hasWAL = o.Dir, !opts.DisableWAL
-	if g.hasWAL {
-		opts.FS = quietWAL{g}
-	}
 	g.reading = opts.MakeReaderOptions()
 	if err := g.checkFiles(); err != nil {
 		return nil, nil, fmt.Errorf("open store %s: %w", o.Dir, err)
@@ -84,6 +78,9 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 		db, err = pebble.Open(o.Dir, opts)
 		return err
 	})
+	if err == nil && g.Err() != nil {
+		err = LifeOf(db, g).Close()
+	}
 	err = classify(err)
 	if err != nil && errors.Is(g.Err(), ErrDamaged) {
 		err = g.Err()
@@ -99,11 +96,21 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	return db, g, nil
 }
 
-// exit stops the calling goroutine of pebble, after the store has failed.
-func (g *Guard) exit() {
-	g.exitOnce.Do(func() { close(g.exited) })
-	runtime.Goexit()
+// maxBackgroundErrors is far more than a failed disk causes, which is one for the flush and one for the compaction.
+const maxBackgroundErrors = 100
+
+// backgroundError fails the store. Pebble retries without a pause, so a goroutine that keeps failing, as for the
+// statistics of a damaged sstable, is stopped.
+func (g *Guard) backgroundError(err error) {
+	_ = g.Fail("background work", err)
+	if g.backgroundErrors.Add(1) > maxBackgroundErrors {
+		g.markWedged()
+		runtime.Goexit()
+	}
 }
+
+// markWedged records that a call of pebble was broken off, after the store has failed.
+func (g *Guard) markWedged() { g.wedgeOnce.Do(func() { close(g.wedged) }) }
 
 // await runs a call that waits for pebble's flushes and compactions. If one of them exits, the call never returns, and
 // await returns the store's failure instead.
@@ -117,7 +124,7 @@ func (g *Guard) await(call func() error) error {
 	select {
 	case err := <-result:
 		return err
-	case <-g.exited:
+	case <-g.wedged:
 		return g.Err()
 	}
 }
@@ -146,6 +153,7 @@ func (g *Guard) Recover(err *error) {
 		if *err = g.Err(); *err == nil {
 			panic(v)
 		}
+		g.markWedged()
 	}
 }
 
@@ -159,8 +167,9 @@ func (logger) Errorf(string, ...any) {}
 // which gives back the locks that it holds: others may have views to close. The guard has told the owner, who leaves the store as it is.
 func (l logger) Fatalf(format string, args ...any) {
 	err := l.g.Fail("pebble", fmt.Errorf(format, args...))
+	l.g.markWedged()
 	if strings.HasPrefix(format, "pebble: fatal commit error") {
 		panic(Fatal{err})
 	}
-	l.g.exit()
+	runtime.Goexit()
 }

@@ -65,8 +65,12 @@ func (l Life) Purge(ctx context.Context) error {
 	defer cancel()
 	var err error
 	done := make(chan struct{})
-	go func() { // a call into pebble may never return once the store has failed
+	if err := l.Enter(); err != nil {
+		return err
+	}
+	go func() { // a compaction never starts once the store has failed, and waits for ctx
 		defer close(done)
+		defer l.Leave()
 		defer l.guard.Recover(&err)
 		err = l.purge(ctx)
 	}()
@@ -248,10 +252,11 @@ func (l Life) writeTombstones(keys ...[]byte) (pebble.SeqNum, error) {
 			return 0, err
 		}
 	}
-	if err := b.Commit(pebble.NoSync); err != nil {
+	first, err := Commit(b)
+	if err != nil {
 		return 0, l.guard.Fail("purge", err)
 	}
-	return b.SeqNum(), nil
+	return first, nil
 }
 
 // flush writes an sstable that pads the MANIFEST, and rotates the WAL if there is one.

@@ -16,8 +16,7 @@ const roomBytes = 32 << 20
 // HasRoom finds out whether files can be written in a folder, by writing one, which is removed again.
 func HasRoom(fs vfs.FS, dir string) error { return fits(fs, dir, roomBytes) }
 
-// CheckWritable fails if nothing can be written in a directory. Opening a store on such a disk would leak it: see
-// Guard.await.
+// CheckWritable fails if nothing can be written in a directory.
 func CheckWritable(fs vfs.FS, dir string) error { return fits(fs, dir, 1) }
 
 // fits writes a file of the given size, and removes it.

@@ -14,7 +14,8 @@ import (
 // There is one slot. A compaction takes it in TrySchedule, or gets it from its predecessor in Done. After a refusal,
 // pebble does not ask again until Schedule has found nothing to do, so Done must not free the slot before that.
 type scheduler struct {
-	db pebble.DBForCompaction // set before any compaction
+	db   pebble.DBForCompaction // set before any compaction
+	dead <-chan struct{}        // once it is closed, no compaction starts: each would fail, and be retried at once
 
 	mu       sync.Mutex // pebble calls TrySchedule with its locks held, so mu is not held during Schedule
 	taken    bool
@@ -43,11 +44,20 @@ func (s *scheduler) Unregister() {
 	}
 }
 
+func (s *scheduler) stopped() bool {
+	select {
+	case <-s.dead:
+		return true
+	default:
+		return s.closed
+	}
+}
+
 // TrySchedule takes the slot if it is free.
 func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.taken || s.closed {
+	if s.taken || s.stopped() {
 		s.refused = true
 		return false, nil
 	}
@@ -59,7 +69,7 @@ func (s *scheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
 func (s *scheduler) Done() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for !s.closed {
+	for !s.stopped() {
 		s.refused = false
 		if s.offer() {
 			return

@@ -45,6 +45,10 @@ func (s *Store) Commit(batch Batch, sync bool) (err error) {
 	if err := s.guard.Err(); err != nil {
 		return err
 	}
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	b := s.db.NewBatch()
 	defer b.Close()
 	for _, w := range batch {
@@ -77,6 +81,10 @@ func (s *Store) Probe() (err error) {
 	if err := s.guard.Err(); err != nil {
 		return err
 	}
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	if err := s.db.LogData(nil, s.durable); err != nil {
 		return s.guard.Fail("probe", err)
 	}

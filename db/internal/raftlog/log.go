@@ -43,6 +43,10 @@ type Log struct {
 
 // Load reads what the store has of a group; nothing is fine.
 func (s *Store) Load(group uint64) (*Log, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.Leave()
 	l := &Log{store: s, group: group}
 	var err error
 	read := func(kind byte, what string, v ...*uint64) bool {
@@ -163,6 +167,10 @@ func (l *Log) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 		first = l.tail[0].GetIndex()
 	}
 	if lo < first {
+		if err := l.store.Enter(); err != nil {
+			return nil, err
+		}
+		defer l.store.Leave()
 		it, err := l.store.db.NewIter(&pebble.IterOptions{LowerBound: entryKey(l.group, lo), UpperBound: entryKey(l.group, min(hi, first))})
 		if err != nil {
 			return nil, l.store.unreadable(err)

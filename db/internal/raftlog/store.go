@@ -103,6 +103,10 @@ func (s *Store) set(key, value []byte) error {
 	if err := s.guard.Err(); err != nil {
 		return err
 	}
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	if err := s.db.Set(key, value, s.durable); err != nil {
 		return s.guard.Fail("write", err)
 	}
@@ -111,6 +115,10 @@ func (s *Store) set(key, value []byte) error {
 
 // get returns nil for a key that is not there.
 func (s *Store) get(key []byte) ([]byte, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.Leave()
 	b, err := disk.Get(s.db, key)
 	return b, s.unreadable(err)
 }
@@ -125,6 +133,10 @@ func (s *Store) unreadable(err error) error {
 
 // Groups lists the groups that the store knows, those included whose replica was destroyed.
 func (s *Store) Groups() ([]uint64, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.Leave()
 	groups, err := disk.Groups(s.db)
 	return groups, s.unreadable(err)
 }

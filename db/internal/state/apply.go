@@ -27,8 +27,12 @@ type Entries struct {
 
 // Entries begins with what comes next of a group.
 func (s *Store) Entries(group uint64) (*Entries, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
 	h, err := s.hotOf(group)
 	if err != nil {
+		s.Leave()
 		return nil, err
 	}
 	return &Entries{s: s, group: group, hot: h, b: s.db.NewIndexedBatch()}, nil
@@ -70,7 +74,7 @@ func (e *Entries) Commit() error {
 		return err
 	}
 	e.s.trackers.record(e.group, e.first, e.at.Index, e.b)
-	writes := e.b.Reader() // Pebble empties a large batch when it commits, and leaves its bytes as they are
+	writes := e.b.Reader() // the commit may empty the batch: see disk.Commit
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}
@@ -86,11 +90,16 @@ func (e *Entries) Close() {
 	if !e.closed {
 		e.closed = true
 		_ = e.b.Close() // it fails when it is closed twice
+		e.s.Leave()
 	}
 }
 
 // SetConf replaces a group's configuration, durably. Nothing of the group may be applied meanwhile.
 func (s *Store) SetConf(group uint64, conf Conf) error {
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	b := s.db.NewBatch()
 	defer b.Close()
 	if err := b.Set(disk.GroupKey(group, 'c'), conf.Encode(), nil); err != nil {

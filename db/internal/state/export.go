@@ -22,6 +22,10 @@ type Export struct {
 
 // Export opens a group's state for reading. Close it.
 func (s *Store) Export(group uint64) (*Export, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.Leave()
 	e := &Export{db: s.db, view: s.db.NewSnapshot()}
 	var err error
 	if e.At, e.Conf, err = s.load(e.view, group); err == nil && e.At.Index == 0 {

@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -32,15 +34,35 @@ type Import struct {
 	spans []Span
 }
 
+// imports are those of a store.
+type imports struct {
+	begun atomic.Int64
+	// open has each *Import whose writer, with its goroutine and its file, is open. Removing one takes over the writer.
+	open sync.Map
+}
+
+// take reports whether the caller is the one to close the writer of m.
+func (all *imports) take(m *Import) bool {
+	_, ok := all.open.LoadAndDelete(m)
+	return ok
+}
+
+// discard gives up the imports that a stopped host has left.
+func (all *imports) discard() {
+	for m := range all.open.Range {
+		_ = m.(*Import).Discard() // a file that stays is swept at the next start
+	}
+}
+
 // Import begins to take in a group's state.
 func (s *Store) Import(group uint64, at Applied, conf Conf) (*Import, error) {
-	s.imports++
-	m := &Import{At: at, Conf: conf, s: s, group: group, path: s.guard.PathJoin(s.dir, fmt.Sprintf("%s%d-%d.sst", importPrefix, group, s.imports)), spans: s.machineSpans(group, conf.Level)}
+	m := &Import{At: at, Conf: conf, s: s, group: group, path: s.guard.PathJoin(s.dir, fmt.Sprintf("%s%d-%d.sst", importPrefix, group, s.imports.begun.Add(1))), spans: s.machineSpans(group, conf.Level)}
 	f, err := s.guard.Create(m.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
 	m.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), s.options)
+	s.imports.open.Store(m, nil)
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:], at.Index)
 	binary.BigEndian.PutUint64(v[8:], at.Term)
@@ -75,30 +97,31 @@ func (m *Import) Add(rows []byte) error {
 	return nil
 }
 
-// Finish replaces the group's state. When it returns without error that is durable, and so is everything applied before.
+// Finish replaces the group's state. When it returns without error that is durable. Other groups may not be:
+// pebble flushes the memtable only if it overlaps the import.
 func (m *Import) Finish() error {
+	if err := m.s.Enter(); err != nil {
+		return err
+	}
+	defer m.s.Leave()
+	if !m.s.imports.take(m) {
+		return errors.New("state: the snapshot was discarded")
+	}
 	// What the group had here goes away in the same step: the rows of one table lie above its own deletions of ranges.
 	spans, err := m.s.spans(m.group, m.Conf.Level)
 	for _, sp := range spans {
 		err = errors.Join(err, m.w.DeleteRange(sp.From, sp.To))
 	}
-	w := m.w
-	m.w = nil
-	if err := errors.Join(err, w.Close()); err != nil { // syncs the file
+	if err := errors.Join(err, m.w.Close()); err != nil { // syncs the file
 		return m.s.guard.Fail("import", err)
 	}
-	done := make(chan struct{})
-	go func() { // it may wait for a flush that never comes
-		defer close(done)
-		err = m.s.db.Ingest(context.Background(), []string{m.path})
-	}()
-	if err := m.s.guard.Wait(done); err != nil {
+	if err := m.s.db.Ingest(context.Background(), []string{m.path}); err != nil {
+		return m.s.guard.Fail("import", err)
+	}
+	if err := m.s.Err(); err != nil {
 		return err
 	}
-	if err != nil {
-		return m.s.guard.Fail("import", err)
-	}
-	m.s.settle()
+	_ = m.s.settle() // Err reports a failure
 	if r, ok := m.s.machine.(Replacer); ok {
 		r.Replaced(m.group)
 	}
@@ -108,10 +131,8 @@ func (m *Import) Finish() error {
 
 // Discard gives the import up.
 func (m *Import) Discard() error {
-	if m.w == nil {
+	if !m.s.imports.take(m) {
 		return nil
 	}
-	err := m.w.Close()
-	m.w = nil
-	return errors.Join(err, m.s.guard.Remove(m.path))
+	return errors.Join(m.w.Close(), m.s.guard.Remove(m.path))
 }

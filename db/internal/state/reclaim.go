@@ -73,6 +73,9 @@ func (s *Store) Reclaim(scan Scan) {
 		return
 	}
 	if r.done == nil {
+		if s.Enter() != nil {
+			return
+		}
 		ctx, cancel := context.WithCancel(context.Background())
 		r.scans = map[scanKey]*reportedScan{}
 		r.stop = make(chan struct{})
@@ -93,6 +96,7 @@ func (s *Store) Reclaim(scan Scan) {
 
 func (s *Store) runReclaimer(ctx context.Context, stop <-chan struct{}, done chan<- struct{}) {
 	defer close(done)
+	defer s.Leave()
 	var failure error // the guard reports it to the store's owner
 	defer s.guard.Recover(&failure)
 	var worked time.Duration
@@ -202,17 +206,4 @@ func (s *Store) stopReclaimer() {
 		_ = s.guard.Wait(done) // Err keeps reporting a failure
 		abort()
 	}
-}
-
-// Close closes the store. One that has failed is left as it is.
-func (s *Store) Close() error {
-	s.stopReclaimer()
-	return s.Life.Close()
-}
-
-// Abandon gives the store up: see [disk.Life.Abandon].
-func (s *Store) Abandon() error {
-	err := s.Life.Abandon()
-	s.stopReclaimer()
-	return err
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,8 +49,10 @@ type Store struct {
 	dir     string
 	options sstable.WriterOptions
 	manual  bool
-	imports int
+	imports imports
 	watcher Watcher // or nil
+
+	successor atomic.Pointer[Store] // see Retire
 
 	reached sync.Map // group to *atomic.Uint64; see Reached
 
@@ -115,14 +118,14 @@ func (s *Store) sweep() error {
 	return err
 }
 
-// Reader reads the newest state.
-func (s *Store) Reader() pebble.Reader { return s.db }
-
-// View reads the state of one moment. Close it.
-func (s *Store) View() *pebble.Snapshot { return s.db.NewSnapshot() }
-
 // Load tells how far a group has come, and its configuration; zeros if it is not here.
-func (s *Store) Load(group uint64) (Applied, Conf, error) { return s.load(s.db, group) }
+func (s *Store) Load(group uint64) (Applied, Conf, error) {
+	if err := s.Enter(); err != nil {
+		return Applied{}, Conf{}, err
+	}
+	defer s.Leave()
+	return s.load(s.db, group)
+}
 
 func (s *Store) load(r pebble.Reader, group uint64) (a Applied, c Conf, err error) {
 	b, err := disk.Get(r, disk.GroupKey(group, 'a'))
@@ -164,13 +167,23 @@ func (s *Store) reachedOf(group uint64) *atomic.Uint64 {
 }
 
 // Groups lists the groups that have state here.
-func (s *Store) Groups() ([]uint64, error) { return disk.Groups(s.db) }
+func (s *Store) Groups() ([]uint64, error) {
+	if err := s.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.Leave()
+	return disk.Groups(s.db)
+}
 
 // Flush makes everything that has been applied durable.
 func (s *Store) Flush() error {
 	if err := s.guard.Err(); err != nil {
 		return err
 	}
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	done, err := s.db.AsyncFlush()
 	if err != nil {
 		return s.guard.Fail("flush", err)
@@ -191,12 +204,17 @@ func (s *Store) settle() error {
 		return nil
 	}
 	if s.db.Metrics().Levels[0].Sublevels >= crowd {
-		done, failed := make(chan struct{}), error(nil)
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
 		go func() {
-			defer close(done)
-			failed = s.db.Compact(context.Background(), []byte{0}, []byte{0xff}, false)
+			select {
+			case <-s.Dead(): // the compaction may never start
+				cancel()
+			case <-ctx.Done():
+			}
 		}()
-		if err := s.guard.Wait(done); err != nil { // pebble's part in it has ended, and it waits for ever
+		failed := s.db.Compact(ctx, []byte{0}, []byte{0xff}, false)
+		if err := s.Err(); err != nil {
 			return err
 		}
 		if failed != nil {
@@ -209,6 +227,10 @@ func (s *Store) settle() error {
 
 // Remove deletes a group's state, durably: or a crash would bring it back under the feet of the group's next replica here.
 func (s *Store) Remove(group uint64) error {
+	if err := s.Enter(); err != nil {
+		return err
+	}
+	defer s.Leave()
 	s.reachedOf(group).Store(0)
 	spans, err := s.spans(group, math.MaxUint8)
 	if err != nil {
@@ -242,9 +264,16 @@ func (s *Store) spans(group uint64, level uint8) ([]Span, error) {
 
 func (s *Store) commit(b *pebble.Batch) (err error) {
 	defer disk.Recover(&err)
-	if err := b.Commit(pebble.NoSync); err != nil {
+	first, err := disk.Commit(b)
+	if err != nil {
 		return s.guard.Fail("apply", err)
 	}
-	s.reclaimer.written.Store(uint64(b.SeqNum()))
+	s.reclaimer.written.Store(uint64(first))
+	if s.manual && b.Empty() { // a large batch starts a flush, which must not overlap the next step of a simulation
+		for s.db.Metrics().Flush.NumInProgress > 0 && s.Err() == nil {
+			runtime.Gosched()
+		}
+		s.db.TestOnlyWaitForCleaning()
+	}
 	return s.guard.Err()
 }

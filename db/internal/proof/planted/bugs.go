@@ -15,6 +15,12 @@ var bugs = inject.Switched{
 		a.err = nil
 	}
 	if a.err == nil && a.probe &&`),
+	"ReadAfterCommit": bug("state/apply.go", `		e.s.watcher.Applied(e.group, writes)
+`, `		if BUG {
+			writes = e.b.Reader()
+		}
+		e.s.watcher.Applied(e.group, writes)
+`),
 	"KeepTail": bug("raftlog/batch.go", `	if last < l.written {`, `	if last < l.written && !BUG {`),
 	"VoteTwice": bug("host/work.go", `			continue
 		}

@@ -189,6 +189,7 @@ func (c *checker) state(n *node, g uint64) {
 		}
 		return
 	}
+	n.checkMirror(g, d)
 	p := place{g, at.Index}
 	if old, ok := c.digests[p]; ok && old != d {
 		c.s.violate("node %d: group %d has another state at %d than before: %x, not %x", n.id, g, at.Index, uint64(d), uint64(old))

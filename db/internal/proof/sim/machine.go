@@ -46,6 +46,7 @@ func (o Op) next(v int64) (now, answer int64) {
 // applied twice, left out or elsewhere is seen.
 type registers struct {
 	local uint64 // a flaw: the node, which the state must not depend on
+	large bool   // see inflate
 }
 
 func rowKey(group uint64, kind, key byte) []byte {
@@ -84,6 +85,11 @@ func (m registers) Apply(group, index uint64, data []byte, r pebble.Reader, w *p
 	d, err := readRow(r, rowKey(group, 'd', 0))
 	if err != nil {
 		return nil, err
+	}
+	if m.large {
+		if err := inflate(group, index, w); err != nil {
+			return nil, err
+		}
 	}
 	h := fnv.New64a()
 	var b [32]byte

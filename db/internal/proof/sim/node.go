@@ -32,6 +32,7 @@ type node struct {
 	core    *host.Core
 	log     *raftlog.Store
 	state   *state.Store
+	mirror  mirror
 	store   uint64 // id of its log store
 	lane    []*host.Apply
 	laneOn  bool
@@ -74,14 +75,16 @@ func (n *node) start() {
 		id = s.rng.Uint64() | 1
 		return now
 	}
-	if n.log, err = raftlog.Open(dbdisk.Options{FS: n.disk, Dir: "log", CacheBytes: 256 << 10, MemTableBytes: 4 << 20, Manual: true}, newID); err != nil {
+	if n.log, err = raftlog.Open(dbdisk.Options{FS: n.disk, Dir: "log", CacheBytes: 256 << 10, MemTableBytes: memTableBytes, Manual: true}, newID); err != nil {
 		n.openFailed(err)
 		return
 	}
-	if n.state, err = state.Open(dbdisk.Options{FS: n.disk, Dir: "state", CacheBytes: 256 << 10, MemTableBytes: 4 << 20, Manual: true}, n.log.ID(), n.machine()); err != nil {
+	if n.state, err = state.Open(dbdisk.Options{FS: n.disk, Dir: "state", CacheBytes: 256 << 10, MemTableBytes: memTableBytes, Manual: true}, n.log.ID(), n.machine()); err != nil {
 		n.openFailed(err)
 		return
 	}
+	n.mirror = mirror{s, map[uint64]int64{}}
+	n.state.Watch(n.mirror)
 	n.store = n.log.ID()
 	n.life++
 	n.held, n.awaited = 0, 0

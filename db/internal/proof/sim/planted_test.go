@@ -41,6 +41,7 @@ var hostBugs = []bug{
 	{name: "JointByHalf", from: 277},               // counts a change of members as done with the new half only
 	{name: "AnswerTwice"},                          // hands a proposal in twice
 	{name: "KeepNote", from: 10, with: installing}, // lets the note of a snapshot outlive the crash that broke its installation off
+	{name: "ReadAfterCommit", from: 7},             // shows readers a batch that its commit has emptied
 	{name: "HearTwins", with: twin},                // takes what two nodes say that run on copies of one folder
 }
 

@@ -439,7 +439,7 @@ func (n *node) machine() state.Machine {
 	if n.s.o.Traders > 0 {
 		return ledger{txn.Machine{Trim: 4}}
 	}
-	m := registers{}
+	m := registers{large: n.s.hasLargeCommits()}
 	if n.s.o.Bug == "ApplyLocal" {
 		m.local = n.id
 	}
