@@ -17,6 +17,7 @@ var (
 	// later; if it comes often, read fewer rows, or narrower ranges.
 	ErrConflict = errors.New("the transaction conflicted with concurrent writes")
 	// ErrNoQuorum: until the context ended, no leader with a majority could be found. Nothing was done; try again.
+	// The text names the nodes that are needed, if they are known.
 	ErrNoQuorum = twophase.ErrNoQuorum
 	// ErrUnknown: the context ended, or the database stopped, while the commit was under way. It may have been done. The error is an *UnknownError, whose ID
 	// DB.Outcome takes.
@@ -45,7 +46,8 @@ var (
 	// ErrClosed: the database was closed.
 	ErrClosed = errors.New("the database is closed")
 	// ErrDead: the disk failed, and the database has stopped on this node. It resumes automatically when the disk
-	// works again: see DB.Done, and ErrDamaged for the exception. Acknowledged commits are on the disk.
+	// works again: see DB.Done, and ErrDamaged for the exception. Acknowledged commits are on the disk. Transactions
+	// continue through the other nodes if these have a quorum, and otherwise fail with it and the cause, such as ENOSPC.
 	ErrDead = disk.ErrDead
 )
 

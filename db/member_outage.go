@@ -186,8 +186,12 @@ func (m *member) diagnose(ctx context.Context) quorum.Outage {
 	for i, number := range numbers {
 		nodes[number] = reports[i]
 	}
+	if slices.ContainsFunc(reports, func(r quorum.Report) bool { return r.Problem == "" && len(r.Replicas) == 0 }) {
+		return quorum.Diagnose(nodes, nil) // a node that has not listed its replicas may have those that nobody else has
+	}
 	return quorum.Diagnose(nodes, slices.DeleteFunc(m.knownGroups(), func(g uint64) bool {
-		return txn.ClassOf(g).InRAM() || !m.db.shards[g].(*spread).isMissed()
+		s, ok := m.db.shards[g].(*spread)
+		return !ok || txn.ClassOf(g).InRAM() || !s.isMissed()
 	}))
 }
 
