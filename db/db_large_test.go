@@ -59,7 +59,7 @@ func TestReadersSeeLargeCommits(t *testing.T) {
 				}
 				return err
 			})
-			time.Sleep(time.Second)
+			synctest.Sleep(time.Second)
 			for _, name := range o.names[:2] {
 				if !bySnapshot {
 					break
@@ -71,7 +71,7 @@ func TestReadersSeeLargeCommits(t *testing.T) {
 			before, _ := late.host().Status(group)
 			o.sim.HealAll()
 			o.sim.Connect()
-			time.Sleep(20 * time.Second)
+			synctest.Sleep(20 * time.Second)
 			if after, _ := late.host().Status(group); (after.Start.Index > before.Last.Index) != bySnapshot {
 				t.Fatalf("by snapshot: %v, but the log that ended at %v starts at %v", bySnapshot, before.Last, after.Start)
 			}

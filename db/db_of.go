@@ -16,8 +16,8 @@ import (
 // Of returns the database of the node that ctx belongs to: the one that [Start] or package service has started there.
 // A process passes itself as ctx. Each node of a test has its own, which a package variable cannot provide.
 //
-// Of does not block. It fails before Start has returned, with what Start is waiting for, and after [DB.Close]. A database
-// from [Open] belongs to no node.
+// Of does not block. It fails before Start has returned, with what Start is waiting for, and after [DB.Close].
+// A database from [Open] belongs to no node.
 func Of(ctx context.Context) (*DB, error) {
 	node := banyan.NodeOf(ctx)
 	if node == nil {

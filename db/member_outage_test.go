@@ -34,7 +34,7 @@ func newOutageTest(t *testing.T, nodes int) outageTest {
 		p.fs[name] = &fullDisk{FS: vfs.NewMem()}
 	}
 	p.start(p.names...)
-	time.Sleep(20 * time.Second)
+	synctest.Sleep(20 * time.Second)
 	return outageTest{p, log}
 }
 
@@ -89,7 +89,7 @@ func (o outageTest) stopInTurn() {
 			o.t.Fatal(err)
 		}
 		o.close(name)
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 	}
 }
 
@@ -100,7 +100,7 @@ func TestStoppedInTurnNamesLastNode(t *testing.T) {
 		o.stopInTurn()
 		const want = "the database needs n3@sim (unreachable: start it"
 		first, second := o.tryStart("n1@sim"), o.tryStart("n2@sim")
-		time.Sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		o.logs(want)
 		for _, name := range o.names[:2] {
 			o.statusSays(name, want)
@@ -111,7 +111,7 @@ func TestStoppedInTurnNamesLastNode(t *testing.T) {
 			o.says("Start", err, want)
 		}
 		o.start(o.names...)
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		for name, d := range o.dbs {
 			if why := databaseOf(d).member.waitsFor(); why != "" {
 				t.Errorf("%s still says: %s", name, why)
@@ -128,7 +128,7 @@ func TestStoppedInTurnCanBeRecovered(t *testing.T) {
 		update(t, o.dbs["n1@sim"], func(tx *Tx) error { return rows.Put(tx, "kept", 7) })
 		o.stopInTurn()
 		first, second := o.tryStart("n1@sim"), o.tryStart("n2@sim")
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		_, err := At("n1@sim").Recover(o.ctx("n1@sim"), "")
 		o.says("Recover on the outdated node", err, "recover on another node")
 		plan, err := At("n2@sim").Recover(o.ctx("n2@sim"), "")
@@ -155,17 +155,18 @@ func TestLostMajorityNamesNodes(t *testing.T) {
 		d := o.dbs["n1@sim"]
 		rows := partitioned[string, int](t, d, "rows")
 		o.close("n2@sim")
-		time.Sleep(time.Minute)
+		synctest.Sleep(time.Minute)
 		if o.log.has("waiting for a quorum") {
 			t.Error("one node of three is reported as an outage")
 		}
 		o.close("n3@sim")
-		time.Sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		const want = "the database needs 1 of n2@sim, n3@sim (unreachable"
 		o.logs(want)
 		o.statusSays("n1@sim", want)
 		err := d.Update(t.Context(), func(tx *Tx) error { return rows.Put(tx, "a", 1) })
-		if o.says("Update", err, want); !errors.Is(err, ErrNoQuorum) {
+		o.says("Update", err, want)
+		if !errors.Is(err, ErrNoQuorum) {
 			t.Error("it is no ErrNoQuorum")
 		}
 		brief, cancel := context.WithTimeout(t.Context(), tick)
@@ -175,14 +176,14 @@ func TestLostMajorityNamesNodes(t *testing.T) {
 
 		o.fs["n2@sim"] = vfs.NewMem()
 		replaced := o.tryStart("n2@sim")
-		time.Sleep(10 * time.Second)
+		synctest.Sleep(10 * time.Second)
 		const empty = "n2@sim: running with an empty or different data directory"
 		o.statusSays("n1@sim", empty)
 		o.statusSays("n2@sim", empty)
 		o.says("Start of the replaced node", <-replaced, empty)
 
 		o.start("n3@sim")
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		o.logs("quorum restored")
 	})
 }
@@ -198,7 +199,8 @@ func TestTwoOfFiveNamesNodes(t *testing.T) {
 		key := -1
 		var voters []uint64
 		for len(voters) != 3 {
-			if key++; key == 1000 {
+			key++
+			if key == 1000 {
 				t.Fatal("n1 has no group with three voters")
 			}
 			g, _ := databaseOf(o.dbs["n1@sim"]).member.watch.of(tables["n1@sim"].GroupOf(key))
@@ -213,7 +215,7 @@ func TestTwoOfFiveNamesNodes(t *testing.T) {
 		for _, name := range down {
 			o.sim.Isolate(name)
 		}
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		for _, name := range o.names {
 			if !slices.Contains(down, name) {
 				err := o.dbs[name].Update(t.Context(), func(tx *Tx) error { return tables[name].Put(tx, key, 1) })
@@ -257,10 +259,10 @@ func TestFullDiskIsReportedAtOnceAndLeaksNothing(t *testing.T) {
 			if waited := time.Since(began); waited > 0 { // in virtual time
 				t.Errorf("the errors took %v", waited)
 			}
-			time.Sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			o.says("Update", d.Update(t.Context(), put), "is full: free 32 MiB")
 			disk.full.Store(false)
-			time.Sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			if n, _, err := rows.Dirty(t.Context(), "count"); n != round || d.Err() != nil {
 				t.Fatalf("round %d: count %d, %v, %v", round, n, err, d.Err())
 			}
@@ -283,14 +285,14 @@ func TestFullDisksOfMajority(t *testing.T) {
 		}
 		onFull, onHealthy := put("n1@sim"), put("n3@sim")
 		o.fill(partitioned[string, int](t, o.dbs["n1@sim"], "rows"), "n1@sim", "n2@sim")
-		time.Sleep(5 * time.Second)
+		synctest.Sleep(5 * time.Second)
 		if err := onFull(); !errors.Is(err, ErrDead) || !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("on a full node: %v", err)
 		}
 		o.says("Update on the healthy node", onHealthy(), syscall.ENOSPC.Error())
 		for _, name := range []string{"n2@sim", "n1@sim"} { // a full node works again as soon as the others have a quorum
 			o.fs[name].(*fullDisk).full.Store(false)
-			time.Sleep(time.Minute)
+			synctest.Sleep(time.Minute)
 			if err := errors.Join(onFull(), onHealthy()); err != nil {
 				t.Errorf("with space on %s: %v", name, err)
 			}

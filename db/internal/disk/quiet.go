@@ -17,7 +17,7 @@ const flushCategory vfs.DiskWriteCategory = "pebble-memtable-flush"
 //
 //   - Pebble never reads the WAL, the MANIFEST, the markers or the options that it has written. Their failures are
 //     hidden, and what follows is discarded.
-//   - A flush fails once, and its retry goes to memory. That is bounded by the memtables, since the owner stops writing.
+//   - A flush fails once, and its retry goes to memory. The memtables bound that, since the owner stops writing.
 //   - A compaction or an ingestion fails, and the scheduler starts no other.
 //
 // The guard still records the failure, and refuses all later changes. A write or a flush is therefore durable only if

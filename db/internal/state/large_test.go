@@ -74,7 +74,8 @@ func TestCommitsOfAllSizesAreFollowed(t *testing.T) {
 			t.Errorf("the watcher has %d bytes, want %d", w.size, size)
 		}
 		changed := s.Changes(1, mark, index, isRow)
-		if mark = changed.Mark; !changed.Complete || len(changed.Keys) != 1 {
+		mark = changed.Mark
+		if !changed.Complete || len(changed.Keys) != 1 {
 			t.Errorf("%d bytes: a backup gets %+v", size, changed)
 		}
 		if after := s.reclaimer.written.Load(); after <= before {
