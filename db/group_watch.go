@@ -13,8 +13,9 @@ import (
 // watch keeps what the host tells of the groups that have a replica here. It implements host.Events.
 type watch struct {
 	mu     sync.RWMutex
-	news   func() // is called when something has changed
-	node   uint64 // this one
+	news   func()             // is called when something has changed
+	doubt  func(group uint64) // is called when a replica may have stopped following its group
+	node   uint64             // this one
 	groups map[uint64]*seen
 }
 
@@ -28,7 +29,9 @@ type seen struct {
 	absent       map[uint64]bool // replicas elsewhere that are lost
 }
 
-func newWatch(news func()) *watch { return &watch{news: news, groups: map[uint64]*seen{}} }
+func newWatch(news func(), doubt func(group uint64)) *watch {
+	return &watch{news: news, doubt: doubt, groups: map[uint64]*seen{}}
+}
 
 // own sets the number of this node, before a host runs.
 func (w *watch) own(node uint64) {
@@ -47,6 +50,7 @@ func (w *watch) change(group uint64, f func(s *seen)) {
 	}
 	f(s)
 	w.news()
+	w.doubt(group)
 }
 
 // Leader implements host.Events.
@@ -81,6 +85,7 @@ func (w *watch) Conf(group, index uint64, conf state.Conf) {
 func (w *watch) Gone(group, _ uint64) {
 	w.mu.Lock()
 	delete(w.groups, group)
+	w.doubt(group)
 	w.mu.Unlock()
 }
 
@@ -93,6 +98,7 @@ func (w *watch) died() {
 	for g, s := range w.groups {
 		if !txn.ClassOf(g).InRAM() { // the members remain known, for needsOwnDisk
 			w.groups[g] = &seen{conf: s.conf, confAt: s.confAt, lost: lostWithDisk, absent: map[uint64]bool{}}
+			w.doubt(g)
 		}
 	}
 }
