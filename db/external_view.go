@@ -100,11 +100,11 @@ func (v *serverView) get(ctx context.Context, key []byte) (r row, err error) {
 		if len(page.Rows) == 0 {
 			return row{key: key}, nil
 		}
-		return row{key, page.Rows[0].Value, page.Rows[0].Version}, nil
+		return row{key: key, value: page.Rows[0].Value, version: page.Rows[0].Version}, nil
 	}
 	err = v.read(ctx, func(ctx context.Context, from external.Reader) error {
 		stored, err := from.Get(ctx, externalKey(key))
-		r = row{key, stored.Value, stored.Version}
+		r = row{key: key, value: stored.Value, version: stored.Version}
 		return err
 	})
 	return r, err
@@ -125,7 +125,8 @@ func (v *serverView) page(ctx context.Context, s txn.Scan, backward bool, most i
 	}
 	r := run{more: page.More}
 	for _, stored := range page.Rows {
-		r.rows = append(r.rows, row{append(txn.Prefix(stored.Slot, stored.Table), stored.Bytes...), stored.Value, stored.Version})
+		key := append(txn.Prefix(stored.Slot, stored.Table), stored.Bytes...)
+		r.rows = append(r.rows, row{key: key, value: stored.Value, version: stored.Version})
 		if v.snapshot == nil {
 			v.paged = append(v.paged, external.Row{Key: stored.Key, Version: stored.Version})
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/banyan-go/banyan/db/internal/rowcache"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
@@ -28,9 +29,9 @@ type view interface {
 	at() uint64
 	// level is the group's: see txn.Layout.
 	level() uint8
-	// get reads a row; version 0: it is not there. The value belongs to the caller.
+	// get reads a row; version 0: it is not there. The caller may keep the row, and must not change it.
 	get(ctx context.Context, key []byte) (row, error)
-	// page reads the first rows of a range, or with backward the last ones, at most max of each slot, and fewer of large ones. The rows belong to the caller.
+	// page reads the first rows of a range, or with backward the last ones, at most max of each slot, and fewer of large ones. They may be kept, as those of get.
 	page(ctx context.Context, s txn.Scan, backward bool, max int) ([]run, error)
 	// writers are those whose outcome may be that what the entry has read is not what it seems.
 	writers(ctx context.Context, e *txn.Entry) ([]txn.Holder, error)
@@ -41,6 +42,7 @@ type view interface {
 type row struct {
 	key, value []byte
 	version    uint64
+	cached     *rowcache.Row // nil unless it comes from the cache
 }
 
 func (r row) size() int { return len(r.key) + len(r.value) }

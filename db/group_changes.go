@@ -25,7 +25,7 @@ type trackedView interface {
 }
 
 func (v *localView) changes(_ context.Context, since state.Mark) state.Changed {
-	return v.store.Changes(v.group, since, v.index, func(key []byte) bool {
+	return v.on.state.Changes(v.group, since, v.at(), func(key []byte) bool {
 		table, ok := txn.TableOf(key)
 		return ok && table >= firstTable
 	})

@@ -96,6 +96,13 @@ func (s *spread) majority() bool {
 	return true
 }
 
+// isCutOff reports whether the group's majority is known to be unreachable.
+func (s *spread) isCutOff() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lost == cutAfter
+}
+
 // attempt is ctx until the group's majority is known to be away. Then it gives the error that says so.
 func (s *spread) attempt(ctx context.Context) (context.Context, context.CancelFunc, error) {
 	s.mu.Lock()

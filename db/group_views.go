@@ -257,7 +257,7 @@ func (v *farView) page(ctx context.Context, s txn.Scan, backward bool, most int)
 	for _, far := range a.Runs {
 		r := run{more: far.More}
 		for _, x := range far.Rows {
-			r.rows = append(r.rows, row{x.Key, x.Value, x.Version})
+			r.rows = append(r.rows, row{key: x.Key, value: x.Value, version: x.Version})
 		}
 		runs = append(runs, r)
 	}

@@ -128,18 +128,22 @@ const (
 	largeFor = 5 * time.Second
 )
 
-// isSingle reports whether a frame is what a single small commit sends: an entry or its acknowledgement, and what
-// was held back of the commit before. To wake a process for it would cost more than to send it.
+// isSingle reports whether a frame is what a single small commit or read sends: an entry or its acknowledgement, a
+// quorum read or its answer, and what was held back of the commit before. To wake a process for it would cost more
+// than to send it.
 func isSingle(f *host.Frame) bool {
-	entries := 0
+	appends, entries := 0, 0
 	for i := range f.Messages {
-		m := f.Messages[i].Raft
-		if t := m.GetType(); t != pb.MsgApp && t != pb.MsgAppResp {
+		switch m := &f.Messages[i]; {
+		case m.Kind == host.KindRead, m.Kind == host.KindReadReply:
+		case m.Raft.GetType() == pb.MsgApp, m.Raft.GetType() == pb.MsgAppResp:
+			appends++
+			entries += len(m.Raft.GetEntries())
+		default:
 			return false
 		}
-		entries += len(m.GetEntries())
 	}
-	return len(f.Messages) > 0 && len(f.Messages) <= 2 && entries <= 1 && frameBytes(f) <= directBytes
+	return len(f.Messages) > 0 && appends <= 2 && entries <= 1 && frameBytes(f) <= directBytes
 }
 
 // sending is the process's own.

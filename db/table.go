@@ -3,6 +3,7 @@
 package db
 
 import (
+	"bytes"
 	"context"
 	"iter"
 	"reflect"
@@ -124,10 +125,19 @@ func (t *Table[K, V]) Delete(tx *Tx, k K) error { return t.core.delete(tx, t.at(
 type Range[K any] struct {
 	// From is the first key, To the first behind the last; nil: no bound.
 	From, To *K
+	// Partition limits the range to the rows that have the same partition key as this key: see PartitionBy. Such a
+	// range reads one group, and any other range of a partitioned table reads all. A table that is not partitioned
+	// ignores it.
+	Partition *K
 }
 
 // Within is the range from a key up to, not with, another.
-func Within[K any](from, to K) Range[K] { return Range[K]{&from, &to} }
+func Within[K any](from, to K) Range[K] { return Range[K]{From: &from, To: &to} }
+
+// WithinPartition is Within for the rows that have the same partition key as from, such as one customer's orders.
+func WithinPartition[K any](from, to K) Range[K] {
+	return Range[K]{From: &from, To: &to, Partition: &from}
+}
 
 // All goes through a range by rising keys. The transaction conflicts with whatever changes, comes or goes in the part that was
 // gone through. An error ends it.
@@ -143,17 +153,30 @@ func (t *Table[K, V]) Backward(tx *Tx, r Range[K]) iter.Seq2[Row[K, V], error] {
 //go:noinline
 func (t *Table[K, V]) rows(tx *Tx, r Range[K], backward bool) iter.Seq2[Row[K, V], error] {
 	return func(yield func(Row[K, V], error) bool) {
-		var from, to []byte
+		var b bounds
 		if r.From != nil {
-			from = t.at(*r.From)
+			b.from = t.at(*r.From)
 		}
 		if r.To != nil {
-			to = t.at(*r.To)
+			b.to = t.at(*r.To)
+		}
+		var partition []byte
+		switch {
+		case r.Partition == nil || t.core.part == "":
+		case t.partOf != nil:
+			b.slot, partition = t.at(*r.Partition), bytes.Clone(t.partOf(*r.Partition))
+		default:
+			b = b.only(t.at(*r.Partition))
 		}
 		stopped := false
-		err := t.core.scan(tx, from, to, backward, func(key, value []byte) bool {
-			row, err := t.decode(key, value)
-			stopped = !yield(row, err) || err != nil
+		next := new(Row[K, V])
+		err := t.core.scan(tx, b, backward, func(stored row) bool {
+			*next = Row[K, V]{}
+			err := t.core.readRow(stored, &next.Key, &next.Value)
+			if err == nil && b.slot != nil && t.partOf != nil && !bytes.Equal(t.partOf(next.Key), partition) {
+				return true // partitions share slots
+			}
+			stopped = !yield(*next, err) || err != nil
 			return !stopped
 		})
 		if err != nil && !stopped {

@@ -14,31 +14,58 @@ func (t *untypedTable) lookup(tx *Tx, key []byte) (typedPointer, error) {
 	if err := t.use(tx, key); err != nil {
 		return nil, err
 	}
-	value, ok, err := tx.get(key)
+	r, ok, err := tx.getRow(key)
 	if err != nil || !ok {
 		return nil, err
 	}
-	return t.decodeValue(value)
+	return t.valueOf(r)
 }
 
-// scan yields the rows between two stored keys. A nil key leaves that end open.
-func (t *untypedTable) scan(tx *Tx, from, to []byte, backward bool, yield func(key, value []byte) bool) error {
-	var ranges []txn.Scan
+// bounds are stored keys of a table. A nil key leaves that end open.
+type bounds struct {
+	from, to []byte
+	slot     []byte // any key of the only slot to read; nil for all slots
+}
+
+// only narrows the bounds to one key, which is a partition of its own in a table that is Partitioned.
+func (b bounds) only(key []byte) bounds {
+	if b.from == nil || compareInner(b.from, key) < 0 {
+		b.from = key
+	}
+	if next := append(bytes.Clone(key), 0); b.to == nil || compareInner(next, b.to) < 0 {
+		b.to = next
+	}
+	b.slot = key
+	return b
+}
+
+// scan yields the rows within bounds.
+func (t *untypedTable) scan(tx *Tx, b bounds, backward bool, yield func(row) bool) error {
 	if tx.narrow {
-		ranges = []txn.Scan{{From: from}}
+		b.slot = b.from
+	}
+	var ranges []txn.Scan
+	if b.slot != nil {
+		prefix := b.slot[:txn.PrefixLen:txn.PrefixLen]
+		ranges = []txn.Scan{{From: prefix, To: txn.After(prefix)}}
 	} else {
 		ranges = t.ranges(tx.layout())
 	}
 	if tx.only != nil {
 		ranges = slices.DeleteFunc(ranges, func(s txn.Scan) bool { return !tx.only(tx.layout().GroupOf(s.From)) })
 	}
+	if tx.readOnly { // it reads the marks, which would open one view after the other
+		if _, err := tx.openRanges(ranges); err != nil {
+			return err
+		}
+	}
 	for i := range ranges {
 		s := &ranges[i]
-		if from != nil {
-			s.From = txn.SameSlot(from, s.From)
+		if b.from != nil {
+			s.From = txn.SameSlot(b.from, s.From)
 		}
-		if to != nil {
-			s.To = txn.SameSlot(to, s.From)
+		if b.to != nil {
+			s.To = txn.SameSlot(b.to, s.From)
 		}
 		if err := t.use(tx, s.From); err != nil {
 			return err
@@ -47,5 +74,5 @@ func (t *untypedTable) scan(tx *Tx, from, to []byte, backward bool, yield func(k
 			return nil
 		}
 	}
-	return tx.rows(ranges, backward, yield)
+	return tx.eachRow(ranges, backward, yield)
 }

@@ -12,7 +12,6 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/clone"
 )
 
 // untypedTable implements Table. Go compiles every method of Table for each pair of types, in each package that
@@ -26,8 +25,7 @@ type untypedTable struct {
 	key                keyCodec
 	keyType, valueType reflect.Type
 	readBack           readBack // what Put verifies
-	// cachedType is the type of a pointer to a value, if callers of Dirty may share one decoded value.
-	cachedType reflect.Type
+	copier             valueCopier
 
 	newest atomic.Pointer[revised] // that this handle has read; nil if it was not opened by NewTable
 }
@@ -95,9 +93,7 @@ func (t *untypedTable) open(ctx context.Context, db *DB, name string, def defini
 	}
 	t.bind(ref)
 	t.db = d.DB
-	if plan, err := clone.Of(t.valueType); err == nil && plan.Flat() || t.valueType == reflect.TypeFor[[]byte]() {
-		t.cachedType = reflect.PointerTo(t.valueType)
-	}
+	t.copier = copierOf(t.valueType)
 	t.newest.Store(ref.revised)
 	t.copy, err = d.copyOf(&ref)
 	return err

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/external"
 )
@@ -22,6 +23,7 @@ type Tx struct {
 
 	routing *txn.Layout             // see layout
 	parts   map[uint64]*part        // by group
+	reading twophase.Reading        // the groups that it has confirmed
 	stale   bool                    // it reads what is here, whether anybody vouches for it or not
 	fresh   bool                    // it reads the newest state, though it is checked when it commits
 	still   []uint64                // groups that writers are held up in while their views are opened
@@ -84,32 +86,38 @@ func (tx *Tx) end() {
 	tx.done = true
 }
 
-// get reads a row, the transaction's own writes included, and remembers that it was read.
+// get reads a row, the transaction's own writes included, and remembers that it was read. The caller must not change
+// the value.
 func (tx *Tx) get(key []byte) (value []byte, ok bool, err error) {
+	r, ok, err := tx.getRow(key)
+	return r.value, ok, err
+}
+
+// getRow is get for the whole row.
+func (tx *Tx) getRow(key []byte) (r row, ok bool, err error) {
 	if err := tx.usable(); err != nil {
-		return nil, false, err
+		return row{}, false, err
 	}
 	p, err := tx.part(tx.layout().GroupOf(key))
 	if err != nil {
-		return nil, false, err
+		return row{}, false, err
 	}
 	w, mine := p.writes[string(key)]
 	if mine && !w.Add {
-		return w.Value, !w.Delete, nil
+		return row{key: key, value: w.Value}, !w.Delete, nil
 	}
 	if err := tx.open(p); err != nil {
-		return nil, false, err
+		return row{}, false, err
 	}
-	r, err := p.view.get(tx.ctx, key)
-	if err != nil {
-		return nil, false, err
+	if r, err = p.view.get(tx.ctx, key); err != nil {
+		return row{}, false, err
 	}
 	p.read(key, r.version)
 	if w.Add {
 		sum, err := txn.Sum(r.value, w.By)
-		return sum, true, err
+		return row{key: key, value: sum}, true, err
 	}
-	return r.value, r.version != 0, nil
+	return r, r.version != 0, nil
 }
 
 func (tx *Tx) write(w txn.Write) error {

@@ -7,6 +7,7 @@ import (
 	"container/heap"
 	"slices"
 
+	"github.com/banyan-go/banyan/db/internal/rowcache"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
@@ -19,7 +20,7 @@ const pageBytes = 2 << 20
 // firstRunBytes bounds what the first page has of one slot. Many scans stop at their first row, which may be large.
 const firstRunBytes = 8 << 10
 
-// cursor goes through the rows of one slot, a page at a time.
+// cursor goes through the rows of one slot, a page at a time, or through a list of the cache.
 type cursor struct {
 	p        *part
 	rest     txn.Scan // what was not read yet
@@ -28,12 +29,18 @@ type cursor struct {
 	size     int      // of the next page
 	counted  *uint64  // rows that were taken from the part
 	backward bool
+
+	collector *collector // of the range
+
+	list   []*rowcache.Row // what is left of it behind rows
+	listed [1]row          // the memory of rows, for a list
 }
 
 // merge gives the rows of several cursors in the order of their keys without the slots.
 type merge struct {
-	list     []*cursor
-	backward bool
+	list       []*cursor
+	collectors []*collector
+	backward   bool
 }
 
 func (m *merge) Len() int { return len(m.list) }
@@ -56,21 +63,28 @@ func before(a, b []byte, backward bool) bool {
 
 // add puts the first page of a part's range into the merge.
 func (m *merge) add(tx *Tx, p *part, s txn.Scan, counted *uint64) error {
+	if m.addList(p, s, counted) {
+		return nil
+	}
 	runs, err := p.view.page(tx.ctx, s, m.backward, firstPage)
 	if err != nil {
 		return err
 	}
-	m.addRuns(p, s, runs, counted)
+	c := collectorFor(p, s)
+	if c != nil {
+		m.collectors = append(m.collectors, c)
+	}
+	m.addRuns(p, s, runs, counted, c)
 	return nil
 }
 
 // addRuns is add for a page that has been read.
-func (m *merge) addRuns(p *part, s txn.Scan, runs []run, counted *uint64) {
+func (m *merge) addRuns(p *part, s txn.Scan, runs []run, counted *uint64, all *collector) {
 	for _, r := range runs {
 		if len(r.rows) == 0 {
 			continue
 		}
-		c := &cursor{p: p, rows: r.rows, more: r.more, size: 2 * firstPage, counted: counted, backward: m.backward}
+		c := &cursor{p: p, rows: r.rows, more: r.more, size: 2 * firstPage, counted: counted, backward: m.backward, collector: all}
 		c.rest.From, c.rest.To = txn.SameSlot(s.From, r.rows[0].key), txn.SameSlot(s.To, r.rows[0].key)
 		c.cut()
 		heap.Push(m, c)
@@ -92,7 +106,11 @@ func (m *merge) take(tx *Tx) (row, error) {
 	c := m.list[0]
 	r := c.rows[0]
 	*c.counted++
+	c.collector.add(r)
 	c.rows = c.rows[1:]
+	if len(c.list) > 0 {
+		c.nextFromList()
+	}
 	if len(c.rows) == 0 && c.more {
 		fit := txn.Groups*pageBytes/m.Len()/r.size() + 1 // all cursors hold a page at a time
 		runs, err := c.p.view.page(tx.ctx, c.rest, c.backward, min(c.size, fit))
@@ -113,33 +131,31 @@ func (m *merge) take(tx *Tx) (row, error) {
 	return r, nil
 }
 
-// rows goes through ranges, each of one group and all alike but for the slots, in the order of the keys without the slots, the transaction's own writes
-// included, and remembers how far it came. Yield returns false to end it.
+// rows goes through ranges of one class, each in one group, in the order of the keys without the slots. It includes the
+// transaction's own writes, and remembers how far it came. yield returns false to end it. It may keep the key and the
+// value, and must not change them.
 func (tx *Tx) rows(ranges []txn.Scan, backward bool, yield func(key, value []byte) bool) error {
-	if err := tx.usable(); err != nil {
-		return err
-	}
-	m := &merge{backward: backward}
-	parts := make([]*part, len(ranges))
-	var mine []txn.Write
-	far, err := tx.firstFarPages(ranges, backward)
+	return tx.eachRow(ranges, backward, func(r row) bool { return yield(r.key, r.value) })
+}
+
+// eachRow is rows for whole rows.
+func (tx *Tx) eachRow(ranges []txn.Scan, backward bool, yield func(row) bool) error {
+	parts, err := tx.openRanges(ranges)
 	if err != nil {
 		return err
 	}
-	for i := range ranges {
-		p, err := tx.part(tx.layout().GroupOf(ranges[i].From))
-		if err == nil {
-			err = tx.open(p)
-		}
-		if err == nil && far != nil && far[i] != nil {
-			m.addRuns(p, ranges[i], *far[i], &ranges[i].Rows)
-		} else if err == nil {
-			err = m.add(tx, p, ranges[i], &ranges[i].Rows)
-		}
-		if err != nil {
+	far, err := tx.firstFarPages(parts, ranges, backward)
+	if err != nil {
+		return err
+	}
+	m := &merge{backward: backward}
+	var mine []txn.Write
+	for i, p := range parts {
+		if far != nil && far[i] != nil {
+			m.addRuns(p, ranges[i], *far[i], &ranges[i].Rows, nil)
+		} else if err := m.add(tx, p, ranges[i], &ranges[i].Rows); err != nil {
 			return err
 		}
-		parts[i] = p
 		mine = append(mine, p.between(ranges[i])...)
 	}
 	slices.SortFunc(mine, func(a, b txn.Write) int {
@@ -149,13 +165,18 @@ func (tx *Tx) rows(ranges []txn.Scan, backward bool, yield func(key, value []byt
 		return 1
 	})
 	var end []byte // the last key that was yielded, if the rest was not looked at
-	err = m.through(tx, mine, func(key, value []byte) bool {
-		if yield(key, value) {
+	err = m.through(tx, mine, func(r row) bool {
+		if yield(r) {
 			return true
 		}
-		end = key
+		end = r.key
 		return false
 	})
+	if end == nil && err == nil {
+		for _, c := range m.collectors {
+			c.offer(backward)
+		}
+	}
 	for i, s := range ranges {
 		switch {
 		case end == nil:
@@ -170,7 +191,7 @@ func (tx *Tx) rows(ranges []txn.Scan, backward bool, yield func(key, value []byt
 }
 
 // through yields what the merge and the transaction's own writes have, in order, until yield returns false.
-func (m *merge) through(tx *Tx, mine []txn.Write, yield func(key, value []byte) bool) error {
+func (m *merge) through(tx *Tx, mine []txn.Write, yield func(row) bool) error {
 	for m.Len() > 0 || len(mine) > 0 {
 		var next row
 		stored, own := m.Len() > 0, len(mine) > 0
@@ -188,7 +209,7 @@ func (m *merge) through(tx *Tx, mine []txn.Write, yield func(key, value []byte) 
 		if own { // instead of the stored row, if both are there
 			w := mine[0]
 			mine = mine[1:]
-			next.key, skip = w.Key, w.Delete
+			next.key, next.cached, skip = w.Key, nil, w.Delete
 			if !w.Add {
 				next.value = w.Value
 			} else if sum, err := txn.Sum(next.value, w.By); err != nil {
@@ -197,7 +218,7 @@ func (m *merge) through(tx *Tx, mine []txn.Write, yield func(key, value []byte) 
 				next.value = sum
 			}
 		}
-		if !skip && !yield(next.key, next.value) {
+		if !skip && !yield(next) {
 			return nil
 		}
 		if err := tx.usable(); err != nil {
@@ -205,14 +226,4 @@ func (m *merge) through(tx *Tx, mine []txn.Write, yield func(key, value []byte) 
 		}
 	}
 	return nil
-}
-
-// between are the transaction's own writes in a range.
-func (p *part) between(s txn.Scan) (list []txn.Write) {
-	for k, w := range p.writes {
-		if s.Covers([]byte(k)) {
-			list = append(list, w)
-		}
-	}
-	return list
 }

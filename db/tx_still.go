@@ -5,6 +5,7 @@ package db
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -78,24 +79,22 @@ func (tx *Tx) concurrently(n int, read func(ctx context.Context, i int) error) e
 	})
 }
 
-// firstFarPages returns the first page of each range whose view another node keeps for the moment of openStill. The
-// other elements are nil, and so is the result for a transaction without such a moment.
-func (tx *Tx) firstFarPages(ranges []txn.Scan, backward bool) ([]*[]run, error) {
-	if len(tx.still) == 0 || len(ranges) < 2 {
+// firstFarPages reads the first pages of ranges in views that other nodes keep, all at once. The other elements are
+// nil, and so is the result if there is nothing to gain.
+func (tx *Tx) firstFarPages(parts []*part, ranges []txn.Scan, backward bool) ([]*[]run, error) {
+	var far []int
+	for i, p := range parts {
+		if _, ok := p.view.(*farView); ok && !slices.Contains(parts[:i], p) { // a view serves one call at a time
+			far = append(far, i)
+		}
+	}
+	if len(far) < 2 {
 		return nil, nil
 	}
 	pages := make([]*[]run, len(ranges))
-	layout := tx.layout()
-	return pages, tx.concurrently(len(ranges), func(ctx context.Context, i int) error {
-		p := tx.parts[layout.GroupOf(ranges[i].From)]
-		if p == nil {
-			return nil
-		}
-		far, ok := p.view.(*farView)
-		if !ok {
-			return nil
-		}
-		runs, err := far.page(ctx, ranges[i], backward, firstPage)
+	return pages, tx.concurrently(len(far), func(ctx context.Context, n int) error {
+		i := far[n]
+		runs, err := parts[i].view.page(ctx, ranges[i], backward, firstPage)
 		pages[i] = &runs
 		return err
 	})

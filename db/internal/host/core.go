@@ -37,6 +37,9 @@ type Core struct {
 	ranking  uint64 // rises when the eager followers must be chosen again
 	lingered bool   // pending was not empty at the last tick, and has not been written since
 
+	rounds   map[uint64]*round // quorum reads, by number
+	answered []*round          // those that the frame which is being received has answers for
+
 	outgoing, waiting []*outgoing // snapshots that are sent, and those that wait for a place
 	incoming          map[uint64]*incoming
 	allowance         int // bytes of snapshots that may still be sent in this tick
@@ -54,7 +57,7 @@ type Core struct {
 func New(cfg Config) (*Core, error) {
 	cfg.defaults()
 	c := &Core{cfg: cfg, groups: map[uint64]*replica{}, peers: map[uint64]*peer{}, frames: map[uint64]*Frame{}, held: map[uint64]*held{},
-		incoming: map[uint64]*incoming{}, run: mix(cfg.Log.ID()^cfg.Log.Run(), cfg.Log.Boot())}
+		incoming: map[uint64]*incoming{}, rounds: map[uint64]*round{}, run: mix(cfg.Log.ID()^cfg.Log.Run(), cfg.Log.Boot())}
 	logs, err := cfg.Log.Groups()
 	if err != nil {
 		return nil, err
@@ -292,6 +295,9 @@ func (c *Core) fail(err error) {
 	c.err = errors.Join(ErrStopped, err)
 	for _, r := range c.order {
 		r.abandon(ErrUnknown)
+	}
+	for _, seq := range sortedKeys(c.rounds) {
+		c.EndRead(seq)
 	}
 	for _, a := range c.applying {
 		a.abandon()

@@ -33,6 +33,11 @@
 // An entry that Config.Lazy accepts goes at once only to the followers that complete the quorum. The runner watches
 // [Core.Awaited], and calls [Core.Hurry] when such a commit is overdue.
 //
+// # Reads
+//
+// [Core.ReadQuorum] confirms the replicas of many groups on any node in one round trip. Where it cannot,
+// [Core.ReadIndex] asks Raft at the leader. Neither depends on a clock.
+//
 // # Quiet groups
 //
 // A group in which nothing happens stops ticking: its leader says so to replicas that have everything. The groups that

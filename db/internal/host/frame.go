@@ -37,6 +37,12 @@ const (
 	KindChunk                   // part of a snapshot: Stream, Seq, Last, Data, Raft
 	KindChunkOK                 // Stream, Seq were taken; Last: all of it, or Refused: give it up
 	KindPong                    // answers a heartbeat: see peer.go. Older builds ignore it
+	// KindRead asks a voter: see quorumread.go. Stream and Seq name the read, Index is the sender's commit index, and
+	// Last says that it will wait for what it lacks. Older builds do not answer.
+	KindRead
+	// KindReadReply has Stream and Seq of the question, Term, and Index: with Last, that is a leader's commit index.
+	// Refused: the voter knows no leader.
+	KindReadReply
 )
 
 // Message is what one replica sends another.

@@ -15,6 +15,8 @@ type peer struct {
 	origin string // where it was heard from
 	won    uint64 // Core.ranking when it last answered before an eager follower
 	watch  int    // for how many more ticks it is probed, even if it is trusted
+
+	slowReads bool // it has refused its last quorum read, or the answer is overdue
 }
 
 func (c *Core) peer(node uint64) *peer {

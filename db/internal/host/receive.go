@@ -4,6 +4,7 @@ package host
 
 import (
 	"fmt"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -21,6 +22,10 @@ func (c *Core) Receive(f *Frame) bool {
 	for i := range f.Messages {
 		c.receive(f.From, &f.Messages[i])
 	}
+	for _, rd := range c.answered {
+		c.settleRound(rd)
+	}
+	c.answered = slices.Delete(c.answered, 0, len(c.answered))
 	return true
 }
 
@@ -54,6 +59,14 @@ func (c *Core) receive(node uint64, m *Message) {
 		if r.lead != 0 && r.removal.known(c.ticks) {
 			c.reply(node, m, KindGone) // ids are never used twice: it was removed
 		}
+		return
+	}
+	switch m.Kind { // these leave a quiet group quiet
+	case KindRead:
+		c.answerRead(r, m)
+		return
+	case KindReadReply:
+		c.takeReadReply(node, r, m)
 		return
 	}
 	if r.quiet && m.Kind != KindQuiet && !late(r, m) {

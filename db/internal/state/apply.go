@@ -71,6 +71,7 @@ func (e *Entries) Commit() error {
 	}
 	e.s.trackers.record(e.group, e.first, e.at.Index, e.b)
 	writes := e.b.Reader() // Pebble empties a large batch when it commits, and leaves its bytes as they are
+	e.s.cache.Changing(e.group, e.at.Index, writes)
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}

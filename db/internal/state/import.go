@@ -77,6 +77,7 @@ func (m *Import) Add(rows []byte) error {
 
 // Finish replaces the group's state. When it returns without error that is durable, and so is everything applied before.
 func (m *Import) Finish() error {
+	defer m.s.cache.Replacing(m.group)()
 	// What the group had here goes away in the same step: the rows of one table lie above its own deletions of ranges.
 	spans, err := m.s.spans(m.group, m.Conf.Level)
 	for _, sp := range spans {

@@ -50,6 +50,7 @@ type Store struct {
 	manual  bool
 	imports int
 	watcher Watcher // or nil
+	cache   Cache
 
 	reached sync.Map // group to *atomic.Uint64; see Reached
 
@@ -79,7 +80,7 @@ func Open(o disk.Options, owner uint64, m Machine) (_ *Store, err error) {
 		return nil, err
 	}
 	s := &Store{Life: disk.LifeOf(db, guard), db: db, guard: guard, machine: m, dir: o.Dir, options: opts.MakeWriterOptions(0, db.TableFormat()), manual: o.Manual,
-		hots: map[uint64]*hot{}}
+		hots: map[uint64]*hot{}, cache: noCache{}}
 	if err = errors.Join(s.own(owner), s.sweep()); err != nil {
 		return nil, errors.Join(err, s.Discard())
 	}
@@ -209,6 +210,7 @@ func (s *Store) settle() error {
 
 // Remove deletes a group's state, durably: or a crash would bring it back under the feet of the group's next replica here.
 func (s *Store) Remove(group uint64) error {
+	defer s.cache.Replacing(group)()
 	s.reachedOf(group).Store(0)
 	spans, err := s.spans(group, math.MaxUint8)
 	if err != nil {

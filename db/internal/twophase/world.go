@@ -7,6 +7,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
@@ -41,6 +42,8 @@ type Shard interface {
 type World interface {
 	// Shard finds a group.
 	Shard(group uint64) (Shard, error)
+	// ReadQuorum confirms replicas on this node: see host.Core.ReadQuorum. It may leave out any group.
+	ReadQuorum(ctx context.Context, q host.QuorumRead) []host.Confirmed
 	// GroupOf finds the group of a key.
 	GroupOf(key []byte) uint64
 	// Stopped is why the database has stopped.

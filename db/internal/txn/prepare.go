@@ -135,6 +135,12 @@ func (e *Entry) touches(key []byte) bool {
 	return false
 }
 
+// AnyPrepared reports whether any transaction is prepared in a group.
+func AnyPrepared(r pebble.Reader, group uint64) (bool, error) {
+	o, err := getOpen(r, group)
+	return o.all > 0, err
+}
+
 // Writers lists the prepared transactions of a group that are about to change what an entry has read.
 func Writers(r pebble.Reader, group uint64, e *Entry) ([]Holder, error) {
 	if o, err := getOpen(r, group); err != nil || o.all == 0 {

@@ -23,6 +23,7 @@ type attempt struct {
 	ctx      *deadline
 	readOnly bool
 	parts    map[uint64]*part
+	reading  twophase.Reading
 	still    []uint64 // groups in which writers are held up until their views are open
 }
 
@@ -50,9 +51,10 @@ func (a *attempt) open(p *part) (err error) {
 	}
 	here := true
 	if a.readOnly {
-		if here, err = a.p.txns.Confirm(a.ctx, p.shard); err != nil {
+		if err := a.p.txns.ConfirmAll(a.ctx, &a.reading, []uint64{p.shard.group}, a.p.groups()); err != nil {
 			return err
 		}
+		here = a.reading.Here(p.shard.group)
 		if s := a.p.s; s.o.Dawdle && s.chance(30) { // whoever reads stands still, and the replica here may be another one afterwards
 			if err := a.ctx.sleep(s.between(0, 600*time.Millisecond)); err != nil {
 				return err
@@ -191,20 +193,47 @@ func (a *attempt) end() (txn.Outcome, twophase.ID, error) {
 	case a.atOneMoment():
 		a.p.s.stats.Held++
 		return txn.Outcome{Verdict: txn.Committed}, twophase.ID{}, nil
-	case a.readOnly && len(parts) == 1:
-		p := a.parts[parts[0].Group]
-		if p.view.n == nil {
-			return txn.Outcome{Verdict: txn.Committed}, twophase.ID{}, nil
+	case a.readOnly && (len(parts) == 1 || a.isCurrent()):
+		if len(parts) > 1 {
+			a.p.s.stats.Current++
 		}
-		writers, err := read(a.ctx, p.view, func(r pebble.Reader) ([]txn.Holder, error) { return txn.Writers(r, p.shard.group, parts[0].Entry) })
-		if err != nil {
-			return txn.Outcome{}, twophase.ID{}, err
-		}
-		out, err := a.p.txns.Undecided(a.ctx, p.shard.group, writers)
+		out, err := a.seenAll(parts)
 		return out, twophase.ID{}, err
 	}
 	out, err := a.p.txns.Validate(a.ctx, parts)
 	return out, twophase.ID{}, err
+}
+
+// isCurrent reports whether all views are of the moment of the first confirmation.
+func (a *attempt) isCurrent() bool {
+	for g, p := range a.parts {
+		if !a.reading.IsCurrent(g, p.view.index) {
+			return false
+		}
+	}
+	return true
+}
+
+// seenAll ends a view whose parts are of one moment.
+func (a *attempt) seenAll(parts []twophase.Part) (txn.Outcome, error) {
+	all := txn.Outcome{Verdict: txn.Committed}
+	for _, p := range parts {
+		v := a.parts[p.Group].view
+		if v.n == nil {
+			continue
+		}
+		writers, err := read(a.ctx, v, func(r pebble.Reader) ([]txn.Holder, error) { return txn.Writers(r, p.Group, p.Entry) })
+		if err != nil {
+			return txn.Outcome{}, err
+		}
+		switch out, err := a.p.txns.Undecided(a.ctx, p.Group, writers); {
+		case err != nil:
+			return out, err
+		case out.Verdict != txn.Committed:
+			all = out
+		}
+	}
+	return all, nil
 }
 
 // start is when the transaction was first tried, by the clock of its node, which need not be right.

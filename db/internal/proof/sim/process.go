@@ -84,11 +84,14 @@ func (p *process) forgetSessions(ctx *deadline) error {
 
 // endSessions ends sessions. With alive, a process may still use them.
 func (p *process) endSessions(ctx *deadline, ended func(txn.Session) bool, alive bool) error {
-	var groups []uint64
+	return p.txns.EndSessions(ctx, p.groups(), ended, alive)
+}
+
+func (p *process) groups() (list []uint64) {
 	for g := range uint64(p.s.o.Groups) {
-		groups = append(groups, g+1)
+		list = append(list, g+1)
 	}
-	return p.txns.EndSessions(ctx, groups, ended, alive)
+	return list
 }
 
 // end is when the node stops: before its stores are closed.
@@ -127,6 +130,23 @@ func (p *process) drop(v *pebble.Snapshot) {
 
 // Shard implements twophase.World.
 func (p *process) Shard(group uint64) (twophase.Shard, error) { return &shard{p, group}, nil }
+
+// ReadQuorum implements twophase.World. Now and then it is as in a database that is not upgraded yet.
+func (p *process) ReadQuorum(ctx context.Context, q host.QuorumRead) (list []host.Confirmed) {
+	if p.s.chance(10) {
+		return nil
+	}
+	d := ctx.(*deadline)
+	d.t.wait(func(wake func()) {
+		p.n.in(0, func() {
+			p.n.readQuorum(q, func(confirmed []host.Confirmed) {
+				list = confirmed
+				wake()
+			})
+		})
+	})
+	return list
+}
 
 // Stopped implements twophase.World.
 func (p *process) Stopped() error { return host.ErrStopped }

@@ -109,6 +109,10 @@ type Sim struct {
 // Stats count what a run has exercised.
 type Stats struct {
 	Steps, Crashes, TornCrashes, PowerCuts, Failures, Damages, Found, Refused, Full, Jumps, Losses, Partitions, Pauses, Moves, Snapshots, Elections, Done, Unknown, Learned, Held, Expelled, Renewed, Broken, Arrived, Twins int
+
+	// Confirmed counts the groups that quorum reads have confirmed, Current the views of several groups that needed no
+	// validation.
+	Confirmed, Current int
 }
 
 // Stats returns the counts of a run.

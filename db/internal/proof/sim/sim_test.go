@@ -102,6 +102,8 @@ func (s *Stats) add(o Stats) {
 	s.Broken += o.Broken
 	s.Arrived += o.Arrived
 	s.Twins += o.Twins
+	s.Confirmed += o.Confirmed
+	s.Current += o.Current
 }
 
 // TestReplay: one seed is one run, to the last byte of the last message.
