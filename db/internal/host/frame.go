@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -108,7 +109,9 @@ func Decode(b []byte) (*Frame, error) {
 		return nil, fmt.Errorf("%w: version %d, want %d", ErrFrame, v, frameVersion)
 	}
 	f := &Frame{From: r.Number(), To: r.Number(), Store: r.Number(), Boot: r.Number()}
-	for n := r.Number(); n > 0 && !r.Bad; n-- {
+	n := r.Number()
+	f.Messages = slices.Grow(f.Messages, int(min(n, 64))) // n is not checked yet
+	for ; n > 0 && !r.Bad; n-- {
 		var m Message
 		m.Kind = Kind(r.Byte())
 		flags := r.Byte()

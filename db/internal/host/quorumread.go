@@ -142,7 +142,9 @@ func (c *Core) addPoll(rd *round, group uint64, needed bool) {
 
 func (rd *round) awaits(p *poll) bool { return p.needed || rd.awaitOthers }
 
-func (p *poll) isMajority(set uint64) bool { return bits.OnesCount64(set) > len(p.conf.GetVoters())/2 }
+func (p *poll) isMajority(set uint64) bool {
+	return bits.OnesCount64(set) > len(p.conf.GetVoters())/2
+}
 
 // askMajority asks as few voters as complete a majority. It returns nodes with those that it has added.
 func (c *Core) askMajority(rd *round, p *poll, nodes []uint64) []uint64 {

@@ -140,6 +140,7 @@ func (l *Layout) Groups(c Class) (list []uint64) {
 	if c != Disk {
 		return c.Groups()
 	}
+	list = make([]uint64, 0, Groups<<l.levels[0])
 	for cell := 0; cell < cells; cell += cellsAt(l.levels[cell]) {
 		list = append(list, groupAt(cell))
 	}

@@ -79,6 +79,7 @@ func (c Class) Groups() (list []uint64) {
 	if c == Meta {
 		n = 1
 	}
+	list = make([]uint64, 0, n)
 	for i := range n {
 		list = append(list, c.first()+i)
 	}

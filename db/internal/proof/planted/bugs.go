@@ -61,6 +61,19 @@ var bugs = inject.Switched{
 	}
 	r.asking = append(r.asking, &read{done: done})
 `),
+	"QuorumOfAnyTerm": bug("host/quorumread.go", `m.Term != p.term {`, `m.Term != p.term && !BUG {`),
+	"QuorumOfHalf": bug("host/quorumread.go", `	return bits.OnesCount64(set) >`, `	if BUG && set != 0 && bits.OnesCount64(set) == len(p.conf.GetVoters())/2 {
+		return true
+	}
+	return bits.OnesCount64(set) >`),
+	"QuorumByCommit": bug("host/quorumread.go", `	return r.seen, false
+`, `	if BUG {
+		return r.commit, false
+	}
+	return r.seen, false
+`),
+	"QuorumNotApplied": bug("host/quorumread.go", `case r.has(at):`, `case r.has(at) || BUG:`),
+	"CurrentAnyIndex":  bug("twophase/reading.go", `return c.Current && c.Index == index`, `return c.Current && c.Index == index || BUG`),
 	"CutTooFar/1": bug("host/maintain.go", `	if c.flushing ||`, `	if BUG {
 		for _, r := range c.order {
 			c.cut(r)

@@ -51,7 +51,7 @@ func (a *attempt) open(p *part) (err error) {
 	}
 	here := true
 	if a.readOnly {
-		if err := a.p.txns.ConfirmAll(a.ctx, &a.reading, []uint64{p.shard.group}, a.p.groups()); err != nil {
+		if err := a.p.txns.ConfirmAll(a.ctx, &a.reading, []uint64{p.shard.group}, a.p.s.groups()); err != nil {
 			return err
 		}
 		here = a.reading.Here(p.shard.group)

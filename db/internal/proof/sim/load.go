@@ -38,6 +38,9 @@ const forever = int64(1) << 60
 
 func (l *load) start() {
 	l.hints, l.floor = map[uint64]uint64{}, map[uint64]uint64{}
+	if l.s.o.QuorumReads {
+		l.keepReading()
+	}
 	for c := range l.s.o.Clients {
 		l.s.after(l.s.between(0, 100*time.Millisecond), func() { l.next(c) })
 	}

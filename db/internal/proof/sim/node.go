@@ -169,28 +169,6 @@ func (n *node) do(f func()) {
 	n.drain()
 }
 
-// readQuorum is host.Host.ReadQuorum. Its timeouts are as wrong as a clock may be.
-func (n *node) readQuorum(q host.QuorumRead, done func([]host.Confirmed)) {
-	s := n.s
-	n.do(func() {
-		over := false
-		seq := n.core.ReadQuorum(q, func(list []host.Confirmed) {
-			over = true
-			s.stats.Confirmed += len(list)
-			done(list)
-		})
-		unlessOver := func(after time.Duration, f func(seq uint64)) {
-			n.in(s.between(0, 2*after), func() {
-				if !over {
-					n.do(func() { f(seq) })
-				}
-			})
-		}
-		unlessOver(host.WidenReadAfter, n.core.WidenRead)
-		unlessOver(host.EndReadAfter, n.core.EndRead)
-	})
-}
-
 func (n *node) drain() {
 	s := n.s
 	if n.dying() {

@@ -42,6 +42,10 @@ var hostBugs = []bug{
 	{name: "AnswerTwice"},                          // hands a proposal in twice
 	{name: "KeepNote", from: 10, with: installing}, // lets the note of a snapshot outlive the crash that broke its installation off
 	{name: "HearTwins", with: twin},                // takes what two nodes say that run on copies of one folder
+	{name: "QuorumOfAnyTerm", with: quorumReads},   // counts an answer of another term for a quorum read
+	{name: "QuorumOfHalf", with: quorumReads},      // takes half of the voters for a majority in a quorum read
+	{name: "QuorumByCommit", with: quorumReads},    // lets a follower answer a quorum read with its commit index
+	{name: "QuorumNotApplied", with: quorumReads},  // confirms a replica before it has applied the index
 }
 
 var tradeBugs = []bug{
@@ -57,10 +61,12 @@ var tradeBugs = []bug{
 	{name: "ForgetUnsealed", from: 189, with: expel}, // forgets a session that may still be in use without sealing it
 	{name: "ReadAnywhere", from: 9, with: dawdle},    // lets a reader forget where Confirm told it to read
 	{name: "RepeatSession", from: 6, with: putBack},  // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
+	{name: "CurrentAnyIndex"},                        // skips the validation of a view whose group has moved since it was confirmed
 }
 
-func singles(o *Options)    { o.Single = true }
-func installing(o *Options) { o.Installing, o.Calm, o.FlushBytes = true, true, 1<<10 }
+func quorumReads(o *Options) { o.QuorumReads = true }
+func singles(o *Options)     { o.Single = true }
+func installing(o *Options)  { o.Installing, o.Calm, o.FlushBytes = true, true, 1<<10 }
 
 // TestFlaws: bugs are planted, one at a time. Each is caught by a wrong answer, or a wrong log.
 func TestFlaws(t *testing.T) {

@@ -84,14 +84,7 @@ func (p *process) forgetSessions(ctx *deadline) error {
 
 // endSessions ends sessions. With alive, a process may still use them.
 func (p *process) endSessions(ctx *deadline, ended func(txn.Session) bool, alive bool) error {
-	return p.txns.EndSessions(ctx, p.groups(), ended, alive)
-}
-
-func (p *process) groups() (list []uint64) {
-	for g := range uint64(p.s.o.Groups) {
-		list = append(list, g+1)
-	}
-	return list
+	return p.txns.EndSessions(ctx, p.s.groups(), ended, alive)
 }
 
 // end is when the node stops: before its stores are closed.

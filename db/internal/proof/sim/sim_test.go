@@ -106,6 +106,20 @@ func (s *Stats) add(o Stats) {
 	s.Current += o.Current
 }
 
+// TestQuorumReads: whatever the nemesis does, no replica is confirmed that lacks a commit.
+func TestQuorumReads(t *testing.T) {
+	needs.Time(t)
+	var sum Stats
+	for i := *first; i < *first+*count; i++ {
+		o := troubled(Options{Seed: i, Single: *single, Length: 10 * time.Second, Heal: 5 * time.Second})
+		sum.add(seed(t, o, fmt.Sprintf("-seed %d -seeds 1 -single=%t", i, *single)).Stats())
+	}
+	if sum.Confirmed < 100*int(*count) {
+		t.Errorf("quorum reads have confirmed only %d groups", sum.Confirmed)
+	}
+	t.Logf("%+v", sum)
+}
+
 // TestReplay: one seed is one run, to the last byte of the last message.
 func TestReplay(t *testing.T) {
 	needs.Time(t)

@@ -29,7 +29,7 @@ func TestTradeInCalm(t *testing.T) {
 	o := trading(1)
 	o.Calm, o.Length = true, time.Second
 	s := seed(t, o, "")
-	if st := s.Stats(); st.Unknown > 0 || st.Done < 100 {
+	if st := s.Stats(); st.Unknown > 0 || st.Done < 100 || st.Current == 0 {
 		t.Errorf("in calm: %+v", st)
 	}
 }

@@ -28,6 +28,7 @@ func twin(o *Options)    { o.Twin, o.Calm = true, true }
 
 // troubled adds one trouble, or none, to the faults of a run. The seed says which: each meets each mood.
 func troubled(o Options) Options {
+	o.QuorumReads = true
 	switch o.Seed / uint64(moods) % 8 {
 	case 1, 2:
 		o.Installing, o.FlushBytes = true, 1<<10
