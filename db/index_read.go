@@ -275,8 +275,8 @@ func (t *untypedTable) unindexedRows(tx *Tx, x *index, stored *storedIndex, q in
 // unindexedKeys returns the keys of the pending rows, or if stored is nil of all rows. It stops beyond maxUnindexed.
 func (t *untypedTable) unindexedKeys(tx *Tx, stored *storedIndex) (list [][]byte, err error) {
 	if stored == nil {
-		err = t.scan(tx, nil, nil, false, func(key, _ []byte) bool {
-			list = append(list, key)
+		err = t.scan(tx, bounds{}, false, func(r row) bool {
+			list = append(list, r.key)
 			return len(list) <= maxUnindexed
 		})
 		return list, err

@@ -115,6 +115,8 @@ func Partitioned() TableOption {
 // PartitionBy is Partitioned by a part of the key: rows whose partition keys have the same bytes are together in one slot, those of other tables that are
 // partitioned included, so that a transaction over them takes one round: orders and their lines by the customer, say. The name says what the partition key is, and is
 // written down: fn must give the same bytes for ever, as long as the name is the same.
+//
+// To read one partition in one group, use [WithinPartition] or [Range.Partition].
 func PartitionBy[K any](name string, fn func(k K) []byte) TableOption {
 	return tableOption(func(o *tableOptions) error {
 		if name == "" || name == "key" {

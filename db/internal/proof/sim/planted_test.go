@@ -61,7 +61,7 @@ var tradeBugs = []bug{
 	{name: "ForgetUnsealed", from: 189, with: expel}, // forgets a session that may still be in use without sealing it
 	{name: "ReadAnywhere", from: 9, with: dawdle},    // lets a reader forget where Confirm told it to read
 	{name: "RepeatSession", from: 6, with: putBack},  // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
-	{name: "CurrentAnyIndex"},                        // skips the validation of a view whose group has moved since it was confirmed
+	{name: "CurrentAnyIndex", with: sparse},          // skips the validation of a view whose group has moved since it was confirmed
 }
 
 func quorumReads(o *Options) { o.QuorumReads = true }

@@ -43,6 +43,8 @@ type Options struct {
 	Expel bool
 	// Dawdle lets readers stand still between asking how new a state must be and opening it, with Traders.
 	Dawdle bool
+	// Sparse lets Traders pause for random times, so that views find groups that do not move.
+	Sparse bool
 	// QuorumReads lets all nodes make quorum reads all the time, alongside Clients. Traders always make them.
 	QuorumReads bool
 	// Installing lets nodes crash while they take a snapshot in.

@@ -52,10 +52,10 @@ func (c *trade) begin(p *process) {
 			for !t.dead {
 				if c.ready && !c.over {
 					c.next(p, t, int(p.n.id)*100+i)
-					if c.s.chance(20) { // between the beats, a view may find groups that do not move
-						_ = p.limit(t).sleep(c.s.between(0, beat)) // t says whether it was broken off
-						c.done("audit")(c.audit(p, t))
-					}
+				}
+				if c.s.o.Sparse {
+					_ = p.limit(t).sleep(c.s.between(0, 8*beat)) // as below
+					continue
 				}
 				// All at about the same time, so that they meet. That the sleep was broken off t says, too.
 				_ = p.limit(t).sleep(beat - c.s.now%beat + c.s.between(0, beat/20))

@@ -29,7 +29,7 @@ func TestTradeInCalm(t *testing.T) {
 	o := trading(1)
 	o.Calm, o.Length = true, time.Second
 	s := seed(t, o, "")
-	if st := s.Stats(); st.Unknown > 0 || st.Done < 100 || st.Current == 0 {
+	if st := s.Stats(); st.Unknown > 0 || st.Done < 100 {
 		t.Errorf("in calm: %+v", st)
 	}
 }
@@ -45,6 +45,21 @@ func TestTrade(t *testing.T) {
 	for i := *first; i < *first+n; i++ {
 		s := seed(t, troubled(trading(i)), fmt.Sprintf("-seed %d -trades 1", i))
 		sum.add(s.Stats())
+	}
+	t.Logf("%+v", sum)
+}
+
+// TestSparseTrade: views that skip their validation are right, too.
+func TestSparseTrade(t *testing.T) {
+	needs.Time(t)
+	var sum Stats
+	for i := *first; i < *first+*trades; i++ {
+		o := trading(i)
+		sparse(&o)
+		sum.add(seed(t, o, fmt.Sprintf("-seed %d -trades 1", i)).Stats())
+	}
+	if sum.Current == 0 {
+		t.Error("every view was validated")
 	}
 	t.Logf("%+v", sum)
 }

@@ -24,6 +24,7 @@ var troubles = []struct {
 func putBack(o *Options) { o.PutBack, o.Calm = true, true }
 func expel(o *Options)   { o.Expel, o.Calm = true, true }
 func dawdle(o *Options)  { o.Dawdle, o.Calm = true, true }
+func sparse(o *Options)  { o.Sparse, o.Nodes = true, 3 }
 func twin(o *Options)    { o.Twin, o.Calm = true, true }
 
 // troubled adds one trouble, or none, to the faults of a run. The seed says which: each meets each mood.
@@ -42,6 +43,8 @@ func troubled(o Options) Options {
 		if o.Cuts == 0 {
 			twin(&o) // alone: with its original away, a copy is a voter that has forgotten its word, which raft cannot bear
 		}
+	case 7:
+		o.Sparse = true
 	}
 	return o
 }
