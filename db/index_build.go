@@ -108,7 +108,13 @@ func (d *database) peek(ctx context.Context, fn func(*Tx) error) error {
 	defer cancel()
 	tx := &Tx{db: d.DB, ctx: ctx, readOnly: true}
 	defer tx.end()
-	return fn(tx)
+	err := fn(tx)
+	if errors.Is(err, ErrNoTable) { // the marks of a new table may still be prepared
+		if _, stands := tx.failed(err); stands == nil {
+			return fmt.Errorf("%w: the table is being created", errViewOver)
+		}
+	}
+	return err
 }
 
 // refusal is a failure of a build that the program or its rows have caused, so that another attempt would fail too.

@@ -16,8 +16,14 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
+
+func init() {
+	banyan.RegisterType[basket]("#{}")
+	banyan.RegisterType[shallowBasket]("#{}")
+}
 
 type basket struct {
 	Items []string
@@ -51,6 +57,7 @@ func TestReadsFollowWrites(t *testing.T) {
 		d := openOn(t, vfs.NewMem())
 		for i, options := range [][]TableOption{{}, {Partitioned()}, {Stored(RAM)}, {Stored(DiskRAM), Partitioned()}} {
 			tb := openTable[int, basket](t, d, fmt.Sprint("baskets", i), options...)
+			synctest.Wait() // a View that meets its prepared marks would run twice
 			rng, model := rand.New(rand.NewPCG(uint64(i), 0)), map[int]int{}
 			check := func(k int, got basket, ok bool, err error) {
 				t.Helper()
