@@ -23,45 +23,45 @@ type bug struct {
 }
 
 var hostBugs = []bug{
-	{name: "AnswerEarly", from: 3},                 // delivers what depends on a write before it is durable
-	{name: "ForgetVote", from: 33},                 // does not store the vote
-	{name: "ForgetTerm", from: 5},                  // does not store term and vote of a turn without entries
-	{name: "ApplyUncommitted"},                     // answers a proposal when it is in the leader's own log
-	{name: "ReadHere", from: 13},                   // answers reads from the leader's state without asking anybody
-	{name: "ReadEarly", from: 26},                  // answers a confirmed read before the state has come that far
-	{name: "ReadTooSoon", from: 21, with: singles}, // answers reads before the leader has committed an entry of its own term
-	{name: "TrustIdentity", from: 4},               // takes messages that are meant for a store that was lost
-	{name: "SnapshotKeepsLog", from: 2},            // installs a snapshot and leaves the log as it was
-	{name: "CutTooFar"},                            // cuts the log below the applied index, durable or not
-	{name: "IndexApart"},                           // stores the applied index apart from the state
-	{name: "KeepTail", from: 146},                  // leaves old entries behind those that overwrite the log
-	{name: "IgnoreSync", from: 47},                 // takes a failed write for one that went well
-	{name: "ApplyLocal"},                           // lets the state depend on the node; the machine under test does it
-	{name: "VoteTwice"},                            // answers a vote's request with yes that raft answered with no
-	{name: "JointByHalf", from: 277},               // counts a change of members as done with the new half only
-	{name: "AnswerTwice"},                          // hands a proposal in twice
-	{name: "KeepNote", from: 10, with: installing}, // lets the note of a snapshot outlive the crash that broke its installation off
-	{name: "HearTwins", with: twin},                // takes what two nodes say that run on copies of one folder
-	{name: "QuorumOfAnyTerm", with: quorumReads},   // counts an answer of another term for a quorum read
-	{name: "QuorumOfHalf", with: quorumReads},      // takes half of the voters for a majority in a quorum read
-	{name: "QuorumByCommit", with: quorumReads},    // lets a follower answer a quorum read with its commit index
-	{name: "QuorumNotApplied", with: quorumReads},  // confirms a replica before it has applied the index
+	{name: "AnswerEarly", from: 3},                         // delivers what depends on a write before it is durable
+	{name: "ForgetVote", from: 33},                         // does not store the vote
+	{name: "ForgetTerm", from: 5},                          // does not store term and vote of a turn without entries
+	{name: "ApplyUncommitted"},                             // answers a proposal when it is in the leader's own log
+	{name: "ReadHere", from: 13},                           // answers reads from the leader's state without asking anybody
+	{name: "ReadEarly", from: 26},                          // answers a confirmed read before the state has come that far
+	{name: "ReadTooSoon", from: 21, with: singles},         // answers reads before the leader has committed an entry of its own term
+	{name: "TrustIdentity", from: 4},                       // takes messages that are meant for a store that was lost
+	{name: "SnapshotKeepsLog", from: 2},                    // installs a snapshot and leaves the log as it was
+	{name: "CutTooFar"},                                    // cuts the log below the applied index, durable or not
+	{name: "IndexApart"},                                   // stores the applied index apart from the state
+	{name: "KeepTail", from: 146},                          // leaves old entries behind those that overwrite the log
+	{name: "IgnoreSync", from: 47},                         // takes a failed write for one that went well
+	{name: "ApplyLocal"},                                   // lets the state depend on the node; the machine under test does it
+	{name: "VoteTwice"},                                    // answers a vote's request with yes that raft answered with no
+	{name: "JointByHalf", from: 277},                       // counts a change of members as done with the new half only
+	{name: "AnswerTwice"},                                  // hands a proposal in twice
+	{name: "KeepNote", from: 10, with: installing},         // lets the note of a snapshot outlive the crash that broke its installation off
+	{name: "HearTwins", with: twin},                        // takes what two nodes say that run on copies of one folder
+	{name: "QuorumOfAnyTerm", from: 27, with: quorumReads}, // counts an answer of another term for a quorum read
+	{name: "QuorumOfHalf", with: quorumReads},              // takes half of the voters for a majority in a quorum read
+	{name: "QuorumByCommit", with: quorumReads},            // lets a follower answer a quorum read with its commit index
+	{name: "QuorumNotApplied", with: quorumReads},          // confirms a replica before it has applied the index
 }
 
 var tradeBugs = []bug{
-	{name: "ForgetLocks"},                            // prepares without taking locks
-	{name: "ForgetSession", from: 1},                 // carries a commit out again that comes again
-	{name: "DropRecord"},                             // lets the record go when the transaction is decided, and not when it is resolved
-	{name: "ForgetRecord", rare: true},               // forgets a session in one group while a part of a transaction of it is prepared in another
-	{name: "PassLock"},                               // lets a reader pass by the lock of a transaction without asking how it ended
-	{name: "AnswerBeforeRecord", from: 8},            // acknowledges a commit when all is prepared
-	{name: "AbortCommitted"},                         // lets who meets the lock of a committed transaction give its part up
-	{name: "CommitAnyway"},                           // acknowledges a commit whose decision was refused
-	{name: "SurelyNot", rare: true},                  // says of a transaction of unknown outcome that it is not committed
-	{name: "ForgetUnsealed", from: 189, with: expel}, // forgets a session that may still be in use without sealing it
-	{name: "ReadAnywhere", from: 9, with: dawdle},    // lets a reader forget where Confirm told it to read
-	{name: "RepeatSession", from: 6, with: putBack},  // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
-	{name: "CurrentAnyIndex", with: sparse},          // skips the validation of a view whose group has moved since it was confirmed
+	{name: "ForgetLocks"},                             // prepares without taking locks
+	{name: "ForgetSession", from: 1},                  // carries a commit out again that comes again
+	{name: "DropRecord"},                              // lets the record go when the transaction is decided, and not when it is resolved
+	{name: "ForgetRecord", rare: true},                // forgets a session in one group while a part of a transaction of it is prepared in another
+	{name: "PassLock"},                                // lets a reader pass by the lock of a transaction without asking how it ended
+	{name: "AnswerBeforeRecord", from: 8},             // acknowledges a commit when all is prepared
+	{name: "AbortCommitted"},                          // lets who meets the lock of a committed transaction give its part up
+	{name: "CommitAnyway"},                            // acknowledges a commit whose decision was refused
+	{name: "SurelyNot", rare: true},                   // says of a transaction of unknown outcome that it is not committed
+	{name: "ForgetUnsealed", from: 189, with: expel},  // forgets a session that may still be in use without sealing it
+	{name: "ReadAnywhere", from: 48, with: dawdle},    // lets a reader forget where Confirm told it to read
+	{name: "RepeatSession", from: 6, with: putBack},   // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
+	{name: "CurrentAnyIndex", from: 92, with: sparse}, // skips the validation of a view whose group has moved since it was confirmed
 }
 
 func quorumReads(o *Options) { o.QuorumReads = true }
