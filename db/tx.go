@@ -21,18 +21,19 @@ type Tx struct {
 	done     bool
 	start    uint64 // when it was first tried: of two that are in each other's way the older one goes first
 
-	routing *txn.Layout             // see layout
-	parts   map[uint64]*part        // by group
-	reading twophase.Reading        // the groups that it has confirmed
-	stale   bool                    // it reads what is here, whether anybody vouches for it or not
-	fresh   bool                    // it reads the newest state, though it is checked when it commits
-	still   []uint64                // groups that writers are held up in while their views are opened
-	narrow  bool                    // its ranges lie in one slot each
-	lazy    bool                    // see txn.Entry.Lazy
-	blind   bool                    // it may not open a view
-	long    bool                    // it is a backup
-	only    func(group uint64) bool // the groups that its ranges cover; nil: all
-	after   []func()
+	routing  *txn.Layout             // see layout
+	parts    map[uint64]*part        // by group
+	reading  twophase.Reading        // the groups that it has confirmed
+	stale    bool                    // it reads what is here, whether anybody vouches for it or not
+	fresh    bool                    // it reads the newest state, though it is checked when it commits
+	still    []uint64                // groups that writers are held up in while their views are opened
+	narrow   bool                    // its ranges lie in one slot each
+	lazy     bool                    // see txn.Entry.Lazy
+	blind    bool                    // it may not open a view
+	uncached bool                    // it adds no rows to the cache
+	long     bool                    // it is a backup
+	only     func(group uint64) bool // the groups that its ranges cover; nil: all
+	after    []func()
 
 	statements []external.Statement // commit with it, on an external engine
 	lostAt     *time.Time           // the last loss of commits that the node knew of when Update began

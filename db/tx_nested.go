@@ -120,7 +120,10 @@ func (internals) Update(ctx context.Context, d *DB, fn func(*Tx) error) error {
 	return databaseOf(d).update(ctx, fn)
 }
 
-// View is DB.View that never joins another transaction.
+// View is DB.View that never joins another transaction. It caches no rows: its callers keep what they load.
 func (internals) View(ctx context.Context, d *DB, fn func(*Tx) error) error {
-	return databaseOf(d).view(ctx, fn)
+	return databaseOf(d).view(ctx, func(tx *Tx) error {
+		tx.uncached = true
+		return fn(tx)
+	})
 }

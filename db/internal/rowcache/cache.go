@@ -5,7 +5,8 @@
 //
 // The store announces each change before it makes it, and the cache drops or replaces what is about to change. So a
 // cached row is always the newest one, and it is also right for an older snapshot if its version is not beyond that
-// snapshot's index. A reader may add only what it has read after the last announced change was made.
+// snapshot's index. A reader may add only what it has read after the last announced change of that
+// table was made.
 package rowcache
 
 import (
@@ -68,9 +69,28 @@ type group struct {
 
 	mu      sync.RWMutex
 	changed uint64 // the index of the last announced change
-	rows    map[string]*Row
-	lists   map[listID]*list
-	size    int
+	// tableChanged is the same for the rows of each table, so that writes to others do not keep a scan from being
+	// cached. Tables share its elements.
+	tableChanged [32]uint64
+	rows         map[string]*Row
+	lists        map[listID]*list
+	size         int
+}
+
+// lastChange returns where the index of the last announced change is kept that may concern a key.
+func (g *group) lastChange(key []byte) *uint64 {
+	if table, ok := txn.TableOf(key); ok {
+		return &g.tableChanged[table%uint32(len(g.tableChanged))]
+	}
+	return &g.changed
+}
+
+// changeAll sets the index of the last change for all keys.
+func (g *group) changeAll(index uint64) {
+	g.changed = index
+	for i := range g.tableChanged {
+		g.tableChanged[i] = index
+	}
 }
 
 // Header is what every view of a group's state at one index needs to know.
@@ -107,16 +127,18 @@ func (c *Cache) Changing(id, index uint64, writes batchrepr.Reader) {
 	g.changed = index
 	g.header.Store(nil)
 	level := txn.LevelKey(id)
-	for g.size > 0 {
+	for {
 		kind, key, stored, ok, err := writes.Next()
 		if !ok && err == nil {
 			return
 		}
 		isRow := kind == pebble.InternalKeyKindSet || kind == pebble.InternalKeyKindDelete
 		if err != nil || !isRow || bytes.Equal(key, level) { // a table is cleared, or the group splits
+			g.changeAll(index)
 			c.clear(g)
 			return
 		}
+		*g.lastChange(key) = index
 		c.dropRow(g, key)
 		if len(g.lists) > 0 {
 			c.changeLists(g, key, stored, kind == pebble.InternalKeyKindDelete)
@@ -131,7 +153,7 @@ func (c *Cache) Replacing(id uint64) (done func()) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		g.epoch.Add(1)
-		g.changed = 0
+		g.changeAll(0)
 		g.header.Store(nil)
 		c.clear(g)
 	}
@@ -204,8 +226,9 @@ func (r Reader) IsNewest(h *Header) bool { return h != nil && r.g.header.Load() 
 // isValid reports whether the group's state has not been replaced since Open.
 func (r Reader) isValid() bool { return r.g.epoch.Load() == r.epoch }
 
-// mayAdd reports whether nothing has changed since the Reader's state. The caller holds the lock.
-func (r Reader) mayAdd() bool { return r.isValid() && r.index >= r.g.changed }
+// mayAdd reports whether a key is unchanged since the Reader's state. The key nil stands for the whole group. The
+// caller holds the lock.
+func (r Reader) mayAdd(key []byte) bool { return r.isValid() && r.index >= *r.g.lastChange(key) }
 
 // AddHeader offers the header of the Reader's state.
 func (r Reader) AddHeader(h *Header) {
@@ -214,7 +237,7 @@ func (r Reader) AddHeader(h *Header) {
 	}
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	if r.mayAdd() {
+	if r.mayAdd(nil) {
 		r.g.header.Store(h)
 	}
 }
@@ -250,7 +273,7 @@ func (r Reader) Add(key, value []byte, version uint64) *Row {
 	defer r.c.evict()
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	if !r.mayAdd() {
+	if !r.mayAdd(key) {
 		return nil
 	}
 	if r.g.rows == nil {

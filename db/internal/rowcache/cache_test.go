@@ -143,6 +143,22 @@ func TestCacheAgreesWithEverySnapshot(t *testing.T) {
 	}
 }
 
+func TestWritesToOtherTablesDoNotKeepAListOut(t *testing.T) {
+	c := New(1 << 20)
+	r, _ := c.Open(testGroup)
+	r = r.At(1)
+	var b pebble.Batch
+	_ = b.Set(append(txn.Prefix(0, 1), 0), txn.MarkRow(2), nil) // as in change
+	c.Changing(testGroup, 2, b.Reader())
+	for table, want := range map[uint32]bool{1: false, 2: true} {
+		whole := txn.Scan{From: txn.Prefix(0, table), To: txn.After(txn.Prefix(0, table))}
+		r.AddList(whole, nil)
+		if _, ok := r.List(whole); ok != want {
+			t.Errorf("table %d is cached: %v, want %v", table, ok, want)
+		}
+	}
+}
+
 func TestFullCacheStaysBoundedAndTakesNewRows(t *testing.T) {
 	const capacity = 1 << 20
 	c := New(capacity)

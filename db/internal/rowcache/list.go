@@ -169,7 +169,7 @@ func (r Reader) AddList(s txn.Scan, rows []*Row) {
 	defer r.c.evict()
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	if !r.mayAdd() {
+	if !r.mayAdd(s.From) {
 		return
 	}
 	if r.g.lists == nil {
