@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -37,6 +38,12 @@ const (
 	KindChunk                   // part of a snapshot: Stream, Seq, Last, Data, Raft
 	KindChunkOK                 // Stream, Seq were taken; Last: all of it, or Refused: give it up
 	KindPong                    // answers a heartbeat: see peer.go. Older builds ignore it
+	// KindRead asks a voter: see quorumread.go. Stream and Seq name the read, Index is the sender's commit index, and
+	// Last says that it will wait for what it lacks. Older builds do not answer.
+	KindRead
+	// KindReadReply has Stream and Seq of the question, Term, and Index: with Last, that is a leader's commit index.
+	// Refused: the voter knows no leader.
+	KindReadReply
 )
 
 // Message is what one replica sends another.
@@ -102,7 +109,9 @@ func Decode(b []byte) (*Frame, error) {
 		return nil, fmt.Errorf("%w: version %d, want %d", ErrFrame, v, frameVersion)
 	}
 	f := &Frame{From: r.Number(), To: r.Number(), Store: r.Number(), Boot: r.Number()}
-	for n := r.Number(); n > 0 && !r.Bad; n-- {
+	n := r.Number()
+	f.Messages = slices.Grow(f.Messages, int(min(n, 64))) // n is not checked yet
+	for ; n > 0 && !r.Bad; n-- {
 		var m Message
 		m.Kind = Kind(r.Byte())
 		flags := r.Byte()

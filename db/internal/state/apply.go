@@ -75,6 +75,7 @@ func (e *Entries) Commit() error {
 	}
 	e.s.trackers.record(e.group, e.first, e.at.Index, e.b)
 	writes := e.b.Reader() // the commit may empty the batch: see disk.Commit
+	e.s.cache.Changing(e.group, e.at.Index, writes)
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}

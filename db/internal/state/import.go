@@ -107,6 +107,7 @@ func (m *Import) Finish() error {
 	if !m.s.imports.take(m) {
 		return errors.New("state: the snapshot was discarded")
 	}
+	defer m.s.cache.Replacing(m.group)()
 	// What the group had here goes away in the same step: the rows of one table lie above its own deletions of ranges.
 	spans, err := m.s.spans(m.group, m.Conf.Level)
 	for _, sp := range spans {

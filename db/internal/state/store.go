@@ -51,6 +51,7 @@ type Store struct {
 	manual  bool
 	imports imports
 	watcher Watcher // or nil
+	cache   Cache
 
 	successor atomic.Pointer[Store] // see Retire
 
@@ -82,7 +83,7 @@ func Open(o disk.Options, owner uint64, m Machine) (_ *Store, err error) {
 		return nil, err
 	}
 	s := &Store{Life: disk.LifeOf(db, guard), db: db, guard: guard, machine: m, dir: o.Dir, options: opts.MakeWriterOptions(0, db.TableFormat()), manual: o.Manual,
-		hots: map[uint64]*hot{}}
+		hots: map[uint64]*hot{}, cache: noCache{}}
 	if err = errors.Join(s.own(owner), s.sweep()); err != nil {
 		return nil, errors.Join(err, s.Discard())
 	}
@@ -231,6 +232,7 @@ func (s *Store) Remove(group uint64) error {
 		return err
 	}
 	defer s.Leave()
+	defer s.cache.Replacing(group)()
 	s.reachedOf(group).Store(0)
 	spans, err := s.spans(group, math.MaxUint8)
 	if err != nil {

@@ -53,6 +53,10 @@ func (c *trade) begin(p *process) {
 				if c.ready && !c.over {
 					c.next(p, t, int(p.n.id)*100+i)
 				}
+				if c.s.o.Sparse {
+					_ = p.limit(t).sleep(c.s.between(0, 8*beat)) // as below
+					continue
+				}
 				// All at about the same time, so that they meet. That the sleep was broken off t says, too.
 				_ = p.limit(t).sleep(beat - c.s.now%beat + c.s.between(0, beat/20))
 			}

@@ -49,6 +49,21 @@ func TestTrade(t *testing.T) {
 	t.Logf("%+v", sum)
 }
 
+// TestSparseTrade: views that skip their validation are right, too.
+func TestSparseTrade(t *testing.T) {
+	needs.Time(t)
+	var sum Stats
+	for i := *first; i < *first+*trades; i++ {
+		o := trading(i)
+		sparse(&o)
+		sum.add(seed(t, o, fmt.Sprintf("-seed %d -trades 1", i)).Stats())
+	}
+	if sum.Current == 0 {
+		t.Error("every view was validated")
+	}
+	t.Logf("%+v", sum)
+}
+
 // TestTradePowerCuts: the power goes for all nodes at once, in the middle of transactions over groups; what was acknowledged is there, and what was not is whole or
 // not there.
 func TestTradePowerCuts(t *testing.T) {
