@@ -10,8 +10,10 @@
 //
 // Transactions whose outcome nobody knows are open intervals: they took effect if somebody saw so, at any time after their call.
 //
-// Beside it: [Registers] for single keys (porcupine), [Bank] for sums, [Holds] for names with at most one holder.
-// A [Recorder] collects histories, a [Mix] makes transactions for them.
+// [Table] checks transactions that query a table through indexes, and write it under a unique one.
+//
+// Beside these: [Registers] for single keys (porcupine), [Bank] for sums, [Holds] for names with at most one
+// holder. A [Recorder] collects histories, a [Mix] makes transactions for them.
 //
 // The times of a history must come from one clock.
 package check
