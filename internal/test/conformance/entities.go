@@ -27,7 +27,7 @@ func Run(t *testing.T, b Backend) {
 		run  func(*testing.T, *Cluster)
 	}{{"tables", testTables}, {"table indexes", testTableIndexes},
 		{"schema", testSchema}, {"serializable", testSerializable}, {"reread", testReread},
-		{"nested", testNestedUpdates}, {"dropped", testDroppedTable},
+		{"nested", testNestedUpdates}, {"dropped", testDroppedTable}, {"follow", testFollow},
 		{"names", testNames}} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c) })
 	}
