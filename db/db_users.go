@@ -23,6 +23,12 @@ func (u *users) enter() bool {
 
 func (u *users) leave() { u.in.Done() }
 
+func (u *users) isClosed() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.closed
+}
+
 // wait lets nobody in any more, and waits for those who are.
 func (u *users) wait() {
 	u.mu.Lock()

@@ -183,7 +183,7 @@ func (x *index) bind(t *untypedTable) error {
 	tables := []*untypedTable{t}
 	for _, other := range *x.tables.Load() {
 		switch {
-		case databaseOf(other.db).isClosed():
+		case databaseOf(other.db).users.isClosed(): // not its channel, which may be of another synctest bubble
 		case other.db != t.db:
 			tables = append(tables, other)
 		case other.name != t.name:

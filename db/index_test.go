@@ -586,3 +586,16 @@ func TestIndexAfterALossOfRows(t *testing.T) {
 		}
 	})
 }
+
+// An index is usually a package variable, which outlives the bubble of a test, and is shared by parallel ones.
+func TestIndexIsSharedByBubbles(t *testing.T) {
+	byCustomer := Index("customer", func(_ int, p purchase) (string, bool) { return p.Customer, true })
+	for range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			s := shop{Table: openPurchases(t, openOn(t, vfs.NewMem()), byCustomer), byCustomer: byCustomer}
+			fillPurchases(t, s.Table, 3)
+			want(t, s.of(t, "c0"), []int{0, 1, 2})
+			want(t, len(*byCustomer.x.tables.Load()), 1) // the closed database is released
+		})
+	}
+}
