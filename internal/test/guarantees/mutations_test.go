@@ -37,7 +37,9 @@ func change(file, correct, broken string) []inject.Bug {
 	return []inject.Bug{{File: file, Correct: correct, Broken: broken}}
 }
 
-func mutations() []mutation { return slices.Concat(runtimeMutations, stateMutations, workMutations) }
+func mutations() []mutation {
+	return slices.Concat(runtimeMutations, stateMutations, workMutations, tableMutations)
+}
 
 func switched() inject.Switched {
 	bugs := inject.Switched{}
