@@ -43,6 +43,10 @@ type Options struct {
 	Expel bool
 	// Dawdle lets readers stand still between asking how new a state must be and opening it, with Traders.
 	Dawdle bool
+	// Sparse lets Traders pause for random times, so that views find groups that do not move.
+	Sparse bool
+	// QuorumReads lets all nodes make quorum reads all the time, alongside Clients. Traders always make them.
+	QuorumReads bool
 	// Installing lets nodes crash while they take a snapshot in.
 	Installing bool
 	// Single lets every second group have one voter only.
@@ -109,6 +113,10 @@ type Sim struct {
 // Stats count what a run has exercised.
 type Stats struct {
 	Steps, Crashes, TornCrashes, PowerCuts, Failures, Damages, Found, Refused, Full, Jumps, Losses, Partitions, Pauses, Moves, Snapshots, Elections, Done, Unknown, Learned, Held, Expelled, Renewed, Broken, Arrived, Twins int
+
+	// Confirmed counts the groups that quorum reads have confirmed, Current the views of several groups that needed no
+	// validation.
+	Confirmed, Current int
 }
 
 // Stats returns the counts of a run.
