@@ -182,10 +182,10 @@ func (f *follower) scan(ctx context.Context) (rows []fetched, _ error) {
 				first, _ := tx.layout().Slots(g)
 				return layout.GroupOfSlot(first) == group
 			}
-			return t.scan(tx, nil, nil, false, func(key, value []byte) bool {
-				seen = append(seen, string(key))
-				if f.isNews(fetched{key: key, value: value}) {
-					news = append(news, fetched{key: bytes.Clone(key), value: bytes.Clone(value)})
+			return t.scan(tx, bounds{}, false, func(r row) bool {
+				seen = append(seen, string(r.key))
+				if f.isNews(fetched{key: r.key, value: r.value}) {
+					news = append(news, fetched{key: bytes.Clone(r.key), value: bytes.Clone(r.value)})
 				}
 				return true
 			})

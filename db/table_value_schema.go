@@ -183,8 +183,8 @@ func (t *untypedTable) checkSample(ctx context.Context, known *revised) error {
 		err := d.view(ctx, func(tx *Tx) error {
 			sample = sample[:before]
 			size := 0
-			return t.scan(tx, nil, nil, backward, func(_, value []byte) bool {
-				sample, size = append(sample, bytes.Clone(value)), size+len(value)
+			return t.scan(tx, bounds{}, backward, func(r row) bool {
+				sample, size = append(sample, bytes.Clone(r.value)), size+len(r.value)
 				return len(sample)-before < sampleRows && size < maxCommitBytes
 			})
 		})
