@@ -26,6 +26,8 @@ func readable() string { return strings.Join(folderFormats, ", ") }
 
 // markFormat gives the folder the format of a version.
 func (d *database) markFormat(version int) error {
+	d.formatting.Lock()
+	defer d.formatting.Unlock()
 	version = min(version, newestVersion)
 	if have := d.format.Load(); int(have) >= version {
 		return nil
