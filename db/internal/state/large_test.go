@@ -105,10 +105,11 @@ func TestReadersOutliveReplacedStore(t *testing.T) {
 		}
 		view := old.View()
 		defer view.Close()
-		for _, r := range []pebble.Reader{view, old.Reader()} {
-			if value, err := disk.Get(r, oneRowKey); len(value) != 20 {
-				t.Errorf("a late reader gets %d bytes, %v", len(value), err)
-			}
+		if value, err := disk.Get(view, oneRowKey); len(value) != 20 {
+			t.Errorf("a late view gets %d bytes, %v", len(value), err)
+		}
+		if _, err := disk.Get(old.Reader(), oneRowKey); !errors.Is(err, disk.ErrDead) {
+			t.Errorf("a late read: %v", err)
 		}
 		if err := old.Flush(); !errors.Is(err, disk.ErrDead) {
 			t.Errorf("a late flush: %v", err)

@@ -9,29 +9,19 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A store that has failed is replaced while readers use it. They need not know: a read that has begun keeps the old
-// store open, and one that begins later goes to its successor.
+// A store that has failed is replaced while readers use it. A read that has begun keeps the old store open. After
+// Release, Reader returns the failure. View cannot fail, so it reads the successor.
 
-// Retire sends later calls of View and Reader to the store that replaces this one. It must precede Release.
+// Retire names the store that replaces this one. It must precede Release.
 func (s *Store) Retire(successor *Store) { s.successor.Store(successor) }
 
-// enterNewest enters the store, or the one that has replaced it. After an error, it returns the last one.
-func (s *Store) enterNewest() (*Store, error) {
-	for {
-		err := s.Enter()
-		next := s.successor.Load()
-		if err == nil || next == nil {
-			return s, err
-		}
-		s = next
-	}
-}
-
-// View reads the state of one moment. Close it, after its iterators. It must not be called after Close.
+// View reads the state of one moment. Close it, after its iterators. It must not be called after Close. A caller that
+// combines the view with anything else that it knows of this store must check afterwards that it was not replaced.
 func (s *Store) View() *pebble.Snapshot {
-	s, err := s.enterNewest()
-	if err == nil {
+	if s.Enter() == nil {
 		defer s.Leave()
+	} else if next := s.successor.Load(); next != nil {
+		return next.View()
 	}
 	return s.db.NewSnapshot()
 }
@@ -42,8 +32,8 @@ func (s *Store) Reader() pebble.Reader { return newest{s} }
 type newest struct{ s *Store }
 
 func (n newest) Get(key []byte) ([]byte, io.Closer, error) {
-	s, err := n.s.enterNewest()
-	if err != nil {
+	s := n.s
+	if err := s.Enter(); err != nil {
 		return nil, nil, err
 	}
 	value, closer, err := s.db.Get(key)
