@@ -5,6 +5,7 @@ package simulator
 import (
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 
@@ -17,7 +18,7 @@ import (
 )
 
 // An observer does what the uptime monitor does: it changes a partitioned table, which every node follows with a
-// subscription, a scan and a roster. So these meet all faults and commands.
+// subscription, an index and a roster. So these meet all faults and commands.
 
 const (
 	shiftKind = "shift"
@@ -38,7 +39,10 @@ func (identifyShift) Call(s *shift, _ *banyan.Self) (int, error) { return s.vers
 
 func init() { banyan.RegisterCall[identifyShift]("%identify_shift") }
 
-var shifts = roster.New(shiftKind, newShift)
+var (
+	shifts          = roster.New(shiftKind, newShift)
+	shiftsByVersion = db.Index("version", func(_ string, version int) (int, bool) { return version, true })
+)
 
 func newShift(ctx context.Context, self *banyan.Self, key string, version int) (*shift, error) {
 	s := &shift{nodeOf(ctx), self.PID(), key, version}
@@ -70,7 +74,7 @@ func (w *world) runningShifts() map[string][]*shift {
 
 func startShifts(ctx context.Context, s *service.Service) (service.Running, error) {
 	n := nodeOf(ctx)
-	table, err := db.NewTable[string, int](ctx, s.DB, shiftKind, db.Partitioned())
+	table, err := db.NewTable[string, int](ctx, s.DB, shiftKind, db.Partitioned(), shiftsByVersion)
 	if err != nil {
 		return nil, err
 	}
@@ -98,10 +102,17 @@ func (n *node) followShifts(self *banyan.Self) error {
 	}
 }
 
-func (n *node) loadShifts(ctx context.Context) (all map[string]int, err error) {
+// loadShifts reads only the index. checkShifts compares the roster with a scan, so it finds a wrong entry.
+func (n *node) loadShifts(ctx context.Context) (map[string]int, error) {
+	return n.readShifts(ctx, func(tx *db.Tx) shiftRows { return shiftsByVersion.Range(tx, db.Range[int]{}) })
+}
+
+type shiftRows = iter.Seq2[db.Row[string, int], error]
+
+func (n *node) readShifts(ctx context.Context, query func(*db.Tx) shiftRows) (all map[string]int, err error) {
 	err = n.service.DB.View(ctx, func(tx *db.Tx) error {
 		all = map[string]int{}
-		for row, err := range n.shiftTable.All(tx, db.Range[string]{}) {
+		for row, err := range query(tx) {
 			if err != nil {
 				return err
 			}
@@ -143,7 +154,8 @@ func (w *world) awaitShifts() []Violation {
 }
 
 func (o operator) checkShifts() error {
-	rows, err := o.node.loadShifts(o.ctx)
+	scan := func(tx *db.Tx) shiftRows { return o.node.shiftTable.All(tx, db.Range[string]{}) }
+	rows, err := o.node.readShifts(o.ctx, scan)
 	if err != nil {
 		return err
 	}
