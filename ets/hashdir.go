@@ -20,6 +20,8 @@ const (
 type hashDir[K comparable, V any] struct {
 	hash  func(K) uint64
 	index atomic.Pointer[hashIndex[K, V]] // copy on write, under the table's structure lock
+	// pairs counts, for each depth, the splits into that depth that no join has undone. Under the structure lock.
+	pairs [hashDeepest + 1]int
 }
 
 // hashIndex is never changed but for entries of a block that is being replaced. Invariant: blocks[i] has the prefix i in its
@@ -41,6 +43,7 @@ func (d *hashDir[K, V]) clear(epoch uint64) {
 	for i := range x.blocks {
 		x.blocks[i].Store(d.block(uint64(i)<<x.shift, hashDepth, 0, epoch))
 	}
+	clear(d.pairs[:])
 	d.index.Store(x)
 }
 
@@ -73,8 +76,9 @@ func (x *hashIndex[K, V]) put(b *block[K, V]) {
 	}
 }
 
+// full is true before the block would grow, which would move all its rows once more.
 func (d *hashDir[K, V]) full(b *block[K, V]) bool {
-	return b.rows.count() > hashMost && b.depth < hashDeepest
+	return b.rows.count() >= hashMost && b.depth < hashDeepest
 }
 
 func (d *hashDir[K, V]) sparse(b *block[K, V]) bool {
@@ -84,7 +88,8 @@ func (d *hashDir[K, V]) sparse(b *block[K, V]) bool {
 // split puts two blocks in the place of b, each with half of its keys. With the structure and b locked.
 func (d *hashDir[K, V]) split(b *block[K, V], _ K) {
 	bit := uint64(1) << (63 - b.depth)
-	half := [2]*block[K, V]{d.block(b.prefix, b.depth+1, hashMost/2, b.epoch), d.block(b.prefix|bit, b.depth+1, hashMost/2, b.epoch)}
+	// With room for just half of the rows, each would have to grow at the next insert.
+	half := [2]*block[K, V]{d.block(b.prefix, b.depth+1, hashMost, b.epoch), d.block(b.prefix|bit, b.depth+1, hashMost, b.epoch)}
 	b.rows.each(func(k K, v V) bool {
 		to := half[0]
 		if d.hash(k)&bit != 0 {
@@ -100,6 +105,7 @@ func (d *hashDir[K, V]) split(b *block[K, V], _ K) {
 	}
 	x.put(half[0])
 	x.put(half[1])
+	d.pairs[b.depth+1]++
 	d.index.Store(x)
 }
 
@@ -111,20 +117,28 @@ func (x *hashIndex[K, V]) doubled() *hashIndex[K, V] {
 	return y
 }
 
-// neighbour is the block that b could be joined with.
-func (d *hashDir[K, V]) neighbour(b *block[K, V]) *block[K, V] {
-	x := d.index.Load()
-	n := x.blocks[(b.prefix^1<<(64-b.depth))>>x.shift].Load()
-	if n.depth != b.depth {
-		return nil
+// halved is for an index whose last bit no block depends on.
+func (x *hashIndex[K, V]) halved() *hashIndex[K, V] {
+	y := &hashIndex[K, V]{shift: x.shift + 1, blocks: make([]atomic.Pointer[block[K, V]], len(x.blocks)/2)}
+	for i := range y.blocks {
+		y.blocks[i].Store(x.blocks[2*i].Load())
 	}
-	return n
+	return y
+}
+
+// neighbours has the block whose prefix differs from that of b in the last bit, unless that one has been split.
+func (d *hashDir[K, V]) neighbours(b *block[K, V]) (list [2]*block[K, V]) {
+	x := d.index.Load()
+	if n := x.blocks[(b.prefix^1<<(64-b.depth))>>x.shift].Load(); n.depth == b.depth {
+		list[0] = n
+	}
+	return list
 }
 
 // join puts one block in the place of two. With the structure and both locked.
-func (d *hashDir[K, V]) join(b, n *block[K, V]) bool {
+func (d *hashDir[K, V]) join(b, n *block[K, V]) *block[K, V] {
 	if b.rows.count()+n.rows.count() > hashMost/2 {
-		return false
+		return nil
 	}
 	both := d.block(b.prefix&n.prefix, b.depth-1, b.rows.count()+n.rows.count(), b.epoch)
 	for _, from := range []*block[K, V]{b, n} {
@@ -134,8 +148,13 @@ func (d *hashDir[K, V]) join(b, n *block[K, V]) bool {
 			return true
 		})
 	}
-	d.index.Load().put(both)
-	return true
+	x := d.index.Load()
+	x.put(both)
+	d.pairs[b.depth]--
+	if 64-b.depth == x.shift && d.pairs[b.depth] == 0 {
+		d.index.Store(x.halved())
+	}
+	return both
 }
 
 func (d *hashDir[K, V]) at(c cursor[K]) *block[K, V] {
