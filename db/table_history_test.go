@@ -281,6 +281,7 @@ func (h *tableHistory) disturb() {
 	h.logf("%s %s (%s) for %v", fault, a, b, lasts)
 	h.count("network faults")
 	pause(h.t.Context(), lasts)
+	h.hold(h.rng.IntN(2) == 0) // later writes could hide a change that a mirror has missed
 	h.sim.HealAll()
 	if a != b {
 		h.sim.Delay(a, b, h.latency/4, h.latency)
