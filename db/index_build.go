@@ -65,7 +65,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 	return d.repeatBuild(ctx, func() error {
 		var version versionRow
 		var rows [][]byte
-		err := d.view(ctx, func(tx *Tx) (err error) {
+		err := d.awaitQuorum(ctx, d.view, func(tx *Tx) (err error) {
 			version, err = versionTable.Get(tx, versionKey) // the local replica may lag
 			return err
 		})
@@ -73,7 +73,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 			return t.buildIndexes(ctx, true)
 		}
 		if err == nil {
-			err = d.peek(ctx, func(tx *Tx) (err error) {
+			err = d.awaitQuorum(ctx, d.peek, func(tx *Tx) (err error) {
 				rows, err = t.unindexedKeys(tx, nil)
 				return err
 			})
@@ -93,6 +93,18 @@ func (d *database) repeatBuild(ctx context.Context, build func() error) error {
 		err := build()
 		passing := errors.Is(err, errViewOver) || errors.Is(err, ErrUnknown) || errors.Is(err, ErrConflict)
 		if !passing || attempt == maxBuildAttempts || d.pause(ctx, attempt) != nil {
+			return err
+		}
+	}
+}
+
+// awaitQuorum runs one step of NewTable, and waits for a majority until ctx ends, or for the default timeout. A
+// transaction alone fails at once on a node that knows that it is cut off.
+func (d *database) awaitQuorum(ctx context.Context, run func(context.Context, func(*Tx) error) error, fn func(*Tx) error) error {
+	ctx, cancel := d.limit(ctx)
+	defer cancel()
+	for attempt := 0; ; attempt++ {
+		if err := run(ctx, fn); !errors.Is(err, ErrNoQuorum) || d.pause(ctx, attempt) != nil {
 			return err
 		}
 	}
@@ -150,7 +162,7 @@ func (t *untypedTable) buildIndexes(ctx context.Context, strict bool) error {
 func (t *untypedTable) storeIndexes(ctx context.Context) (work []indexWork, revision uint64, err error) {
 	d := databaseOf(t.db)
 	var def definition
-	err = d.update(ctx, func(tx *Tx) (err error) {
+	err = d.awaitQuorum(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -206,8 +218,9 @@ func (t *untypedTable) declares(s *storedIndex) bool { return slices.ContainsFun
 
 // completeIndexes is step 4.
 func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) error {
+	d := databaseOf(t.db)
 	var def definition
-	err := databaseOf(t.db).update(ctx, func(tx *Tx) (err error) {
+	err := d.awaitQuorum(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -242,7 +255,8 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 
 // dropIndexes removes the stored indexes that match.
 func (t *untypedTable) dropIndexes(ctx context.Context, match func(storedIndex) bool) error {
-	return databaseOf(t.db).update(ctx, func(tx *Tx) error {
+	d := databaseOf(t.db)
+	return d.awaitQuorum(ctx, d.update, func(tx *Tx) error {
 		def, err := tx.current(t.tableRef)
 		if err != nil || !slices.ContainsFunc(def.Indexes, match) {
 			return err
@@ -261,7 +275,7 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 	for _, rest := range t.ranges(layout) {
 		for more := true; more; {
 			var page sweepPage
-			err := d.peek(ctx, func(tx *Tx) (err error) {
+			err := d.awaitQuorum(ctx, d.peek, func(tx *Tx) (err error) {
 				if tx.layout() != layout {
 					return fmt.Errorf("%w: a group has split", errViewOver)
 				}
@@ -374,7 +388,8 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	var first error // why the first row stays pending
 	for from := []byte(nil); ; {
 		var keys [][]byte
-		err := d.peek(ctx, func(tx *Tx) error {
+		err := d.awaitQuorum(ctx, d.peek, func(tx *Tx) error {
+			keys = nil
 			return w.keys.eachPending(tx, from, func(row, _ []byte) bool {
 				keys = append(keys, row)
 				return len(keys) < sweepRows
@@ -402,11 +417,12 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, pending bool, problem *error) error {
 	// After this many attempts the batch has one row, and a writer keeps changing it.
 	const maxPendingAttempts = 12
+	d := databaseOf(t.db)
 	for size := indexBatch; len(keys) > 0; {
 		var batch [][]byte
 		var left error
 		attempts := 0
-		err := databaseOf(t.db).update(ctx, func(tx *Tx) error {
+		err := d.awaitQuorum(ctx, d.update, func(tx *Tx) error {
 			if attempts++; attempts > 1 { // a smaller batch meets fewer writers
 				size = max(size/2, 1)
 			}

@@ -599,3 +599,30 @@ func TestIndexIsSharedByBubbles(t *testing.T) {
 		})
 	}
 }
+
+// A node is cut off for a few seconds while it builds an index.
+func TestIndexBuildWaitsForQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 3, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		p.until(20*time.Second, "three voters everywhere", p.settled("3+0", "3+0"))
+		d := p.dbs[p.names[0]]
+		fillPurchases(t, openPurchases(t, d), 30)
+		var outage sync.WaitGroup
+		defer outage.Wait()
+		cutOff := sync.OnceFunc(func() {
+			p.sim.Isolate(p.names[0])
+			outage.Go(func() {
+				pause(t.Context(), 6*time.Second)
+				p.heal()
+			})
+		})
+		byCustomer := Index("customer", func(_ int, p purchase) (string, bool) {
+			cutOff()
+			return p.Customer, true
+		})
+		s := shop{Table: openPurchases(t, d, byCustomer), byCustomer: byCustomer}
+		want(t, len(s.of(t, "c1")), 10)
+	})
+}

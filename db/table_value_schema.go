@@ -180,7 +180,7 @@ func (t *untypedTable) checkSample(ctx context.Context, known *revised) error {
 	var sample [][]byte
 	for _, backward := range []bool{false, true} {
 		before := len(sample)
-		err := d.view(ctx, func(tx *Tx) error {
+		err := d.awaitQuorum(ctx, d.view, func(tx *Tx) error {
 			sample = sample[:before]
 			size := 0
 			return t.scan(tx, bounds{}, backward, func(r row) bool {
