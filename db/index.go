@@ -47,7 +47,7 @@ type TableIndex[K, V, I any] struct{ x *index }
 // index a struct of these, which is ordered by its first field first. If the function panics, or its value has more
 // than 512 bytes, the write fails.
 //
-// NewTable returns when the index lists all rows. The first time that an executable opens the table, it reads every
+// NewTable returns when the index lists all rows. If another executable has opened the table last, it reads every
 // row. It fails with [ErrType] if the function returns other values than the stored ones: give the index a new name.
 // A build without the index may keep writing the table. An index that no node has declared for a day is removed.
 //

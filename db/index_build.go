@@ -10,7 +10,8 @@ package db
 //  4. A revision says that it is complete.
 //
 // Functions cannot be compared. So an executable that is new to a complete index sweeps the table too, and compares
-// each record with its own result. Only then does a revision admit its function.
+// each record with its own result. Only then does a revision admit its function. One that was admitted before, as
+// in a rollback, is not refused: it replaces the entries that differ.
 
 import (
 	"bytes"
@@ -33,8 +34,8 @@ const (
 	maxBuildAttempts = 10
 )
 
-// errIndexReplaced: another node has removed the stored index during a build.
-var errIndexReplaced = fmt.Errorf("%w: an index was removed while it was being built", ErrConflict)
+// errIndexReplaced: another node has removed the stored index during a build, or completed it with its function.
+var errIndexReplaced = fmt.Errorf("%w: an index was replaced while it was being built", ErrConflict)
 
 // indexWork is a declared index, and the stored one that it is being added to.
 type indexWork struct {
@@ -58,11 +59,10 @@ func (t *untypedTable) openIndexes(ctx context.Context, declared []*index) error
 
 func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 	d := databaseOf(t.db)
-	r := t.newest.Load()
-	if !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil }) {
+	if len(t.indexes) == 0 {
 		return nil
 	}
-	return d.repeatBuild(ctx, func() error {
+	err := d.repeatBuild(ctx, func() error {
 		var version versionRow
 		var rows [][]byte
 		err := d.view(ctx, func(tx *Tx) (err error) {
@@ -70,7 +70,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 			return err
 		})
 		if err == nil && version.Now >= txn.VersionTables {
-			return t.buildIndexes(ctx, true)
+			return t.keepIndexes(ctx, atOpen)
 		}
 		if err == nil {
 			err = d.peek(ctx, func(tx *Tx) (err error) {
@@ -83,7 +83,23 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 		}
 		return err
 	})
+	r := t.newest.Load()
+	usable := !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil })
+	if usable && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
+		t.upkeep.due.Store(0)
+		return nil
+	}
+	return err
 }
+
+// occasion is why indexes are built.
+type occasion uint8
+
+const (
+	atOpen    occasion = iota // the functions take the lead, and a new index is refused if a row stays pending
+	atRound                   // only indexes that are not usable
+	atBacklog                 // the functions take the lead, because pending rows pile up
+)
 
 const remedyIndexVersion = `indexes of large tables need database version 4: update all nodes, and run "banyan db upgrade"`
 
@@ -122,17 +138,16 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
-// buildIndexes takes the four steps. With strict, a row that stays pending is an error. If a new index is refused, it
-// is removed again, so that writers do not pay for it.
-func (t *untypedTable) buildIndexes(ctx context.Context, strict bool) error {
-	work, revision, err := t.storeIndexes(ctx)
+// buildIndexes takes the four steps. If a new index is refused, it is removed again, so that writers do not pay for it.
+func (t *untypedTable) buildIndexes(ctx context.Context, at occasion) error {
+	work, revision, err := t.storeIndexes(ctx, at)
 	if err != nil || len(work) == 0 {
 		return err
 	}
 	err = t.sweep(ctx, work, revision)
 	for _, w := range work {
 		if err == nil && w.stored.Complete == 0 {
-			err = t.indexPending(ctx, w, strict)
+			err = t.indexPending(ctx, w, at == atOpen)
 		}
 	}
 	if _, refused := errors.AsType[refusal](err); refused {
@@ -146,17 +161,20 @@ func (t *untypedTable) buildIndexes(ctx context.Context, strict bool) error {
 	return t.completeIndexes(ctx, work)
 }
 
-// storeIndexes is step 1. It returns the indexes that are not usable yet, and the revision that has them.
-func (t *untypedTable) storeIndexes(ctx context.Context) (work []indexWork, revision uint64, err error) {
+// storeIndexes is step 1. It returns the indexes that need a sweep, and the revision that has them.
+func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []indexWork, revision uint64, err error) {
 	d := databaseOf(t.db)
 	var def definition
 	err = d.update(ctx, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
-		changed, err := tx.hasLostRows(t.tableRef)
-		if err != nil || changed { // Tx.revise removes the indexes
-			return errors.Join(err, tx.revise(t.name, &def))
+		changed, err := tx.hasLostRows(def.ref(t.name))
+		if err != nil {
+			return err
+		}
+		if changed {
+			return tx.revise(t.name, &def) // it removes the indexes
 		}
 		for _, x := range t.indexes {
 			s := def.stored(x)
@@ -184,7 +202,8 @@ func (t *untypedTable) storeIndexes(ctx context.Context) (work []indexWork, revi
 		if s == nil {
 			return nil, 0, errIndexReplaced
 		}
-		if def.usable(x) == nil {
+		takesLead := at != atRound && !s.isLedBy(x)
+		if takesLead || def.usable(x) == nil {
 			work = append(work, indexWork{x, *s, t.keysOf(s)})
 		}
 	}
@@ -217,10 +236,13 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 			if s == nil || s.ID != w.stored.ID {
 				return errIndexReplaced
 			}
-			if s.Complete == 0 {
-				s.Complete, changed = def.Revision+1, true
+			switch {
+			case s.Complete == 0: // other builders have not compared all rows
+				s.Complete, s.Functions = def.Revision+1, nil
+			case w.stored.Complete == 0 && !s.admits(w.index):
+				return errIndexReplaced
 			}
-			if !s.admits(w.index) {
+			if !s.isLedBy(w.index) {
 				s.admit(w.index)
 				changed = true
 			}
@@ -283,7 +305,7 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 }
 
 type sweepPage struct {
-	unrecorded [][][]byte // for each index, the keys of the rows that it must list and has no record of
+	unrecorded [][][]byte // for each index, the keys of the rows that lack the right entry
 	next       []byte     // the first key of the next page, or nil
 }
 
@@ -364,6 +386,8 @@ func (w indexWork) compare(key []byte, k, v typedPointer, recorded []byte) (unre
 		return false, err
 	case recorded == nil && w.stored.Complete == 0:
 		return true, nil
+	case w.stored.Complete != 0 && w.stored.admits(w.index):
+		return true, nil
 	}
 	return false, w.errChanged()
 }
@@ -374,7 +398,8 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	var first error // why the first row stays pending
 	for from := []byte(nil); ; {
 		var keys [][]byte
-		err := d.peek(ctx, func(tx *Tx) error {
+		err := d.view(ctx, func(tx *Tx) error { // peek would miss the entries of a commit that is still prepared
+			keys = nil
 			return w.keys.eachPending(tx, from, func(row, _ []byte) bool {
 				keys = append(keys, row)
 				return len(keys) < sweepRows
@@ -397,7 +422,7 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	}
 }
 
-// indexRows gives entries to the rows that are pending, or else to those without a record. It sets an empty *problem,
+// indexRows gives entries to the rows that are pending, or else to those that a sweep has found. It sets an empty *problem,
 // if that is not nil, to why a row has been left pending.
 func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, pending bool, problem *error) error {
 	// After this many attempts the batch has one row, and a writer keeps changing it.
@@ -445,12 +470,15 @@ func (t *untypedTable) indexRow(tx *Tx, w indexWork, key []byte, pending bool) (
 	if err != nil {
 		return nil, err
 	}
-	if s := r.stored(w.index); s == nil || s.ID != w.stored.ID {
+	if s := r.stored(w.index); s == nil || s.ID != w.stored.ID || !s.admits(w.index) {
 		return nil, errIndexReplaced
 	}
 	recorded, _, err := tx.get(w.keys.record(key))
-	if err != nil || pending && !isPending(recorded) || !pending && recorded != nil { // a writer has been faster
+	if err != nil || isPending(recorded) != pending { // a writer has been faster
 		return nil, err
+	}
+	if !pending && recorded != nil && w.stored.Complete == 0 { // likewise
+		return nil, nil
 	}
 	row, err := t.readIndexed(tx, key)
 	if err != nil || row.v == nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -20,8 +21,8 @@ type storedIndex struct {
 	ID uint32
 	// Complete is the revision from which each row has been indexed or is pending. It is 0 until then.
 	Complete uint64
-	// Functions has the ids of those that may write entries, oldest first. A handle with another one writes pending
-	// entries.
+	// Functions has the ids of those that may write entries. A handle with another one writes pending entries. The
+	// last one leads: it has compared the rows most recently, and only it indexes the pending ones.
 	Functions [][]byte
 }
 
@@ -40,8 +41,13 @@ func (s *storedIndex) admits(x *index) bool {
 	return s.is(x) && slices.ContainsFunc(s.Functions, func(id []byte) bool { return string(id) == x.function() })
 }
 
-// admit lets the function of x write entries.
+func (s *storedIndex) isLedBy(x *index) bool {
+	return s.admits(x) && string(s.Functions[len(s.Functions)-1]) == x.function()
+}
+
+// admit lets the function of x write entries, and lead.
 func (s *storedIndex) admit(x *index) {
+	s.Functions = slices.DeleteFunc(s.Functions, func(id []byte) bool { return string(id) == x.function() })
 	s.Functions = append(s.Functions, []byte(x.function()))
 	s.Functions = s.Functions[max(0, len(s.Functions)-maxFunctions):]
 }
@@ -109,35 +115,55 @@ func (tx *Tx) dropIndexes(name string, def *definition, match func(storedIndex) 
 
 func anyIndex(storedIndex) bool { return true }
 
-// hasLostRows reports whether a group of the table has begun again empty since its last revision. Its indexes may then
-// lack entries, or name rows that are gone.
+// hasLostRows reports whether the table may have lost rows since its last revision: a group has begun again empty, or
+// was recovered. Its indexes may then lack entries, or name rows that are gone. The error is ErrNoTable if Convert has
+// closed the table.
 func (tx *Tx) hasLostRows(ref tableRef) (bool, error) {
+	lost := ref.revised.Recovered
 	for _, group := range ref.groups(tx.layout()) {
-		value, _, err := tx.get(txn.MarkKey(group, ref.id))
-		if err != nil || decodeMark(0, value).emptied {
-			return err == nil, err
+		value, ok, err := tx.get(txn.MarkKey(group, ref.id))
+		if err != nil {
+			return false, err
 		}
+		if !ok {
+			return false, fmt.Errorf("%w: it is being converted", ErrNoTable)
+		}
+		lost = lost || decodeMark(0, value).emptied
 	}
-	return false, nil
+	return lost, nil
 }
 
-// recoveredRevisions is more than a recovery can have lost, and a handle may still know.
-const recoveredRevisions = 1 << 20
+// definitionsWhere returns those that match, by the names of their tables.
+func (tx *Tx) definitionsWhere(match func(definition) bool) (map[string]definition, error) {
+	found := map[string]definition{}
+	return found, tx.definitions(func(name string, def definition) error {
+		if match(def) {
+			found[name] = def
+		}
+		return nil
+	})
+}
 
-// dropAllIndexes follows a recovery, which may have kept a part of a transaction over several groups. The handles that
-// declare the indexes build them again.
-func (d *database) dropAllIndexes(ctx context.Context) error {
+// flagRecovered is a part of a recovery, which may have kept a part of a transaction over several groups. It writes
+// only to the meta group, because other groups may have yet to be recovered.
+func (tx *Tx) flagRecovered() error {
+	tables, err := tx.definitionsWhere(func(def definition) bool { return def.Revision > 0 })
+	for name, def := range tables {
+		def.Recovered = true
+		err = errors.Join(err, tx.write(txn.Write{Key: definitionKey(name), Value: def.encode()}))
+	}
+	return err
+}
+
+// reviseRecovered makes the open handles of the flagged tables build their indexes again. If this node stops first,
+// NewTable or a round of indexUpkeep finds the flag.
+func (d *database) reviseRecovered(ctx context.Context) error {
 	return d.update(ctx, func(tx *Tx) error {
-		revisedTables := map[string]definition{}
-		err := tx.definitions(func(name string, def definition) error {
-			if def.Revision > 0 {
-				revisedTables[name] = def
+		tables, err := tx.definitionsWhere(func(def definition) bool { return def.Recovered })
+		for name, def := range tables {
+			if failed := tx.revise(name, &def); !errors.Is(failed, ErrNoTable) {
+				err = errors.Join(err, failed)
 			}
-			return nil
-		})
-		for name, def := range revisedTables {
-			def.Revision += recoveredRevisions
-			err = errors.Join(err, tx.dropIndexes(name, &def, anyIndex), tx.revise(name, &def))
 		}
 		return err
 	})

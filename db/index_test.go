@@ -599,3 +599,76 @@ func TestIndexIsSharedByBubbles(t *testing.T) {
 		})
 	}
 }
+
+// The new build also lists rows of a kind that it introduces. The old one writes such a row, and is then rolled back to.
+func TestFunctionsThatDifferOnNewRows(t *testing.T) {
+	inEachShape(t, func(t *testing.T, d *DB, options []TableOption) {
+		open := func(of func(int, purchase) (string, bool)) shop {
+			x := Index("customer", of)
+			return shop{Table: openPurchases(t, d, append([]TableOption{x}, options...)...), byCustomer: x}
+		}
+		withoutRefunds := func(_ int, p purchase) (string, bool) { return p.Customer, p.Cents >= 0 }
+		old := open(withoutRefunds)
+		fillPurchases(t, old.Table, 2)
+		updated := open(func(_ int, p purchase) (string, bool) { return p.Customer, true })
+		update(t, d, func(tx *Tx) error { return updated.Put(tx, 7, purchase{Customer: "c0", Cents: -1}) })
+		for cents := -2; cents > -4; cents-- {
+			update(t, d, func(tx *Tx) error { return old.Put(tx, 7, purchase{Customer: "c0", Cents: cents}) })
+			want(t, old.of(t, "c0"), []int{0, 1})
+			time.Sleep(3 * time.Second)
+			want(t, updated.of(t, "c0"), []int{0, 1, 7})
+			time.Sleep(3 * time.Second)
+		}
+		want(t, open(withoutRefunds).of(t, "c0"), []int{0, 1})
+	})
+}
+
+func TestUnfinishedBuildAdmitsNoFunction(t *testing.T) {
+	d := openOn(t, vfs.NewMem())
+	table := openPurchases(t, d)
+	fillPurchases(t, table, 20)
+	all := Index("customer", func(_ int, p purchase) (string, bool) { return p.Customer, true })
+	table.core.indexes = []*index{all.x}
+	_, _, err := table.core.storeIndexes(t.Context(), atOpen) // and then its node dies
+	want(t, err, nil)
+	openPurchases(t, d, Index("customer", func(id int, p purchase) (string, bool) { return p.Customer, id > 5 }))
+	_, err = NewTable[int, purchase](t.Context(), d, "purchases", all)
+	wantError(t, err, ErrType, "new name")
+}
+
+func TestRevisionDoesNotReopenATableThatIsConverted(t *testing.T) {
+	d := openOn(t, vfs.NewMem())
+	table := openPurchases(t, d)
+	fillPurchases(t, table, 1)
+	want(t, Convert(t.Context(), d, "purchases", func(r Row[int, purchase]) Row[int, purchase] {
+		_, err := openShop(t.Context(), d)
+		wantError(t, err, ErrNoTable)
+		return r
+	}, ValueType("second")), nil)
+	wantError(t, d.Update(t.Context(), func(tx *Tx) error { return table.Put(tx, 5, purchase{}) }), ErrNoTable)
+}
+
+func TestNewTableLeavesNoRowUnindexed(t *testing.T) {
+	inEachShape(t, func(t *testing.T, d *DB, options []TableOption) {
+		before := mustOpenShop(t, d, options...).core.newest.Load().Indexes
+		fillPurchases(t, openPurchases(t, d, options...), 30)
+		s := mustOpenShop(t, d, options...)
+		want(t, storedIndexRows(t, &s.core, before), map[string]int{"e": 89, "r": 89})
+
+		update(t, d, (*Tx).flagRecovered) // and then the node that recovers dies
+		after := mustOpenShop(t, d, options...).core.newest.Load().Indexes
+		want(t, storedIndexRows(t, &s.core, before), map[string]int{})
+		want(t, storedIndexRows(t, &s.core, after), map[string]int{"e": 89, "r": 89})
+	})
+}
+
+func TestIndexOfAFieldThatIsNotStored(t *testing.T) {
+	type note struct {
+		Text  string
+		Lower string `place:"-"`
+	}
+	d := openOn(t, vfs.NewMem())
+	notes, err := NewTable[int, note](t.Context(), d, "notes", Index("lower", func(_ int, n note) (string, bool) { return n.Lower, true }))
+	want(t, err, nil)
+	wantError(t, d.Update(t.Context(), func(tx *Tx) error { return notes.Put(tx, 1, note{"A", "a"}) }), nil, "stored fields")
+}

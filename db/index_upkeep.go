@@ -86,7 +86,7 @@ func (u *indexUpkeep) run(t *untypedTable) {
 		if ended == nil {
 			return
 		}
-		err := d.repeatBuild(ctx, func() error { return t.keepIndexes(ctx) })
+		err := d.repeatBuild(ctx, func() error { return t.keepIndexes(ctx, atRound) })
 		u.mu.Lock()
 		u.failure = err
 		u.mu.Unlock()
@@ -145,18 +145,31 @@ func (u *indexUpkeep) await(tx *Tx, t *untypedTable, x *index) error {
 }
 
 // keepIndexes is one round.
-func (t *untypedTable) keepIndexes(ctx context.Context) error {
-	if err := t.buildIndexes(ctx, false); err != nil {
+func (t *untypedTable) keepIndexes(ctx context.Context, at occasion) error {
+	if err := t.buildIndexes(ctx, at); err != nil {
 		return err
 	}
 	r := t.newest.Load()
 	for i := range r.Indexes {
 		s := &r.Indexes[i]
-		var err error
-		if x := t.functionFor(s); x != nil {
-			err = t.indexPending(ctx, indexWork{x, *s, t.keysOf(s)}, false)
-		} else {
-			err = t.dropIfAbandoned(ctx, s)
+		x := t.functionFor(s)
+		if x != nil && s.isLedBy(x) {
+			if err := t.indexPending(ctx, indexWork{x, *s, t.keysOf(s)}, false); err != nil {
+				return err
+			}
+			continue
+		}
+		if at != atRound {
+			continue
+		}
+		pending, oldest, err := t.firstPending(ctx, s)
+		switch {
+		case err != nil:
+		case x != nil && pending == indexBatch: // the build that leads may have gone
+			return t.keepIndexes(ctx, atBacklog)
+		case x == nil && oldest > abandonedAfter:
+			databaseOf(t.db).logger().Info("index is removed: no node has declared it for a day", "table", t.name, "index", s.Name)
+			err = t.dropIndexes(ctx, func(other storedIndex) bool { return other.ID == s.ID })
 		}
 		if err != nil {
 			return err
@@ -165,20 +178,15 @@ func (t *untypedTable) keepIndexes(ctx context.Context) error {
 	return nil
 }
 
-// dropIfAbandoned removes an index of which one of the first pending rows is old.
-func (t *untypedTable) dropIfAbandoned(ctx context.Context, s *storedIndex) error {
-	d := databaseOf(t.db)
-	abandoned, seen := false, 0
-	err := d.peek(ctx, func(tx *Tx) error {
+// firstPending counts up to indexBatch pending rows, and returns the age of the oldest.
+func (t *untypedTable) firstPending(ctx context.Context, s *storedIndex) (n int, oldest time.Duration, err error) {
+	err = databaseOf(t.db).view(ctx, func(tx *Tx) error {
+		n, oldest = 0, 0
 		return t.keysOf(s).eachPending(tx, nil, func(_, since []byte) bool {
-			abandoned = time.Since(time.Unix(int64(binary.BigEndian.Uint64(since)), 0)) > abandonedAfter
-			seen++
-			return !abandoned && seen < indexBatch
+			oldest = max(oldest, time.Since(time.Unix(int64(binary.BigEndian.Uint64(since)), 0)))
+			n++
+			return n < indexBatch
 		})
 	})
-	if err != nil || !abandoned {
-		return err
-	}
-	d.logger().Info("index is removed: no node has declared it for a day", "table", t.name, "index", s.Name)
-	return t.dropIndexes(ctx, func(other storedIndex) bool { return other.ID == s.ID })
+	return n, oldest, err
 }

@@ -36,16 +36,41 @@ func (t *untypedTable) writeIndexed(tx *Tx, r *revised, w txn.Write, v typedValu
 		s := &r.Indexes[i]
 		keys := t.keysOf(s)
 		var entry []byte
-		if x := t.functionFor(s); x != nil {
-			entry = keys.entry(values[x], w.Key)
-		} else if !w.Delete {
-			entry = keys.pending(w.Key)
+		if !w.Delete {
+			if entry, err = t.entryFor(tx, s, w.Key, values); err != nil {
+				return err
+			}
 		}
 		if writes, err = keys.appendMove(tx, writes, w.Key, entry); err != nil {
 			return err
 		}
 	}
 	return tx.writeAll(writes)
+}
+
+// entryFor returns the entry that a row is to get, or nil. Two functions that agreed on all rows may still differ on
+// new ones. So a function that does not lead leaves a row pending if it disagrees with the row's present entry.
+func (t *untypedTable) entryFor(tx *Tx, s *storedIndex, key []byte, values map[*index]indexValue) ([]byte, error) {
+	keys, x := t.keysOf(s), t.functionFor(s)
+	if x == nil {
+		return keys.pending(key), nil
+	}
+	entry := keys.entry(values[x], key)
+	if s.Complete == 0 || s.isLedBy(x) {
+		return entry, nil
+	}
+	recorded, _, err := tx.get(keys.record(key))
+	if err != nil || bytes.Equal(recorded, entry) || isPending(recorded) {
+		return recorded, err
+	}
+	old, err := t.readIndexed(tx, key)
+	if err != nil || old.v == nil {
+		return entry, err
+	}
+	if value, err := x.valueOf(old.k, old.v); err != nil || !bytes.Equal(keys.entry(value, key), recorded) {
+		return keys.pending(key), nil
+	}
+	return entry, nil
 }
 
 func (tx *Tx) writeAll(writes []txn.Write) error {
@@ -57,23 +82,28 @@ func (tx *Tx) writeAll(writes []txn.Write) error {
 	return nil
 }
 
-// valuesOf runs the functions of the declared indexes on the row that w writes.
+// valuesOf runs the functions of the declared indexes on the row that w writes, and on v, which it was encoded from.
 func (t *untypedTable) valuesOf(w txn.Write, v typedValue) (map[*index]indexValue, error) {
-	if w.Delete {
+	if w.Delete || len(t.indexes) == 0 {
 		return nil, nil
 	}
 	k, err := t.decodeKey(w.Key)
 	if err != nil {
 		return nil, err
 	}
-	value := reflect.New(t.valueType)
-	if v != nil {
-		value.Elem().Set(reflect.ValueOf(v))
+	stored, err := t.decodeValue(w.Value)
+	if err != nil {
+		return nil, err
 	}
+	given := t.addressable(v).Addr().Interface()
 	values := make(map[*index]indexValue, len(t.indexes))
 	for _, x := range t.indexes {
-		if values[x], err = x.valueOf(k, value.Interface()); err != nil {
+		if values[x], err = x.valueOf(k, given); err != nil {
 			return nil, err
+		}
+		if again, err := x.valueOf(k, stored); err != nil || !bytes.Equal(again.bytes, values[x].bytes) {
+			return nil, fmt.Errorf("the function of index %q returns another value for the row as it is stored: "+
+				"make it depend only on the key and on stored fields", x.name)
 		}
 	}
 	return values, nil

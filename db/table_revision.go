@@ -26,6 +26,8 @@ type revised struct {
 	Revision uint64
 	Schemas  [][]byte // that the values may have, oldest first
 	Indexes  []storedIndex
+	// Recovered says that groups have been recovered since this revision was made. It is set without a new one.
+	Recovered bool `etf:",omitempty"`
 }
 
 func (r *revised) isZero() bool { return r.Revision == 0 && len(r.Schemas) == 0 && len(r.Indexes) == 0 }
@@ -102,19 +104,24 @@ func (t *untypedTable) revise(tx *Tx, def definition) error {
 	return tx.revise(t.name, &def)
 }
 
+// recoveredRevisions is more than a recovery can have lost, and a handle may still know.
+const recoveredRevisions = 1 << 20
+
 func (tx *Tx) revise(name string, def *definition) error {
 	if err := tx.made(def.class()); err != nil {
 		return err
 	}
-	if len(def.Indexes) > 0 { // the new marks no longer show a loss
-		lost, err := tx.hasLostRows(def.ref(name))
-		if lost {
-			err = tx.dropIndexes(name, def, anyIndex)
-		}
-		if err != nil {
-			return err
-		}
+	lost, err := tx.hasLostRows(def.ref(name))
+	if lost { // the new marks no longer show that
+		err = tx.dropIndexes(name, def, anyIndex)
+	}
+	if err != nil {
+		return err
 	}
 	def.Revision++
+	if def.Recovered {
+		def.Revision += recoveredRevisions
+		def.Recovered = false
+	}
 	return errors.Join(tx.mark(def.ref(name)), tx.write(txn.Write{Key: definitionKey(name), Value: def.encode()}))
 }
