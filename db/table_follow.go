@@ -182,7 +182,8 @@ func (f *follower) scan(ctx context.Context) (rows []fetched, _ error) {
 				first, _ := tx.layout().Slots(g)
 				return layout.GroupOfSlot(first) == group
 			}
-			return t.scan(tx, nil, nil, false, func(key, value []byte) bool {
+			return t.scan(tx, bounds{}, false, func(r row) bool {
+				key, value := r.key, r.value
 				seen = append(seen, string(key))
 				if f.isNews(fetched{key: key, value: value}) {
 					news = append(news, fetched{key: bytes.Clone(key), value: bytes.Clone(value)})

@@ -117,8 +117,8 @@ func (f *follower) readUpdate(tx *Tx, known *knownVersions, u versionUpdate) (ro
 		}
 	}
 	if !f.begun { // all rows are new, and a scan reads large ones in fewer requests
-		err := f.table.scan(tx, nil, nil, false, func(key, value []byte) bool {
-			rows = append(rows, fetched{key: bytes.Clone(key), value: bytes.Clone(value)})
+		err := f.table.scan(tx, bounds{}, false, func(r row) bool {
+			rows = append(rows, fetched{key: bytes.Clone(r.key), value: bytes.Clone(r.value)})
 			return true
 		})
 		return rows, err

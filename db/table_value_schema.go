@@ -42,7 +42,8 @@ type tableValues struct {
 
 	current atomic.Pointer[revisedRows]
 	// metUnknown says that a row had a field that the type lacks. Schemas do not show those of a struct in an any.
-	metUnknown atomic.Bool
+	// The open handles of a table share it, because they share decoded rows.
+	metUnknown *atomic.Bool
 }
 
 // revisedRows is the codec for the schemas of a revision.
@@ -63,6 +64,7 @@ func (v *tableValues) setType(t reflect.Type) (err error) {
 	}
 	zero := reflect.Zero(t)
 	v.integer = zero.CanInt() || zero.CanUint()
+	v.metUnknown = new(atomic.Bool)
 	return nil
 }
 
@@ -129,6 +131,8 @@ const maxSchemas = 64
 // the table has been opened with before is always admitted.
 func (t *untypedTable) admitValues(ctx context.Context, own []byte) error {
 	d, known := databaseOf(t.db), t.newest.Load()
+	shared, _ := d.metUnknown.LoadOrStore(t.id, t.values.metUnknown)
+	t.values.metUnknown = shared.(*atomic.Bool)
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	if err := t.checkSample(ctx, known); err != nil || hasSchema(known.Schemas, own) {
@@ -183,8 +187,8 @@ func (t *untypedTable) checkSample(ctx context.Context, known *revised) error {
 		err := d.view(ctx, func(tx *Tx) error {
 			sample = sample[:before]
 			size := 0
-			return t.scan(tx, nil, nil, backward, func(_, value []byte) bool {
-				sample, size = append(sample, bytes.Clone(value)), size+len(value)
+			return t.scan(tx, bounds{}, backward, func(r row) bool {
+				sample, size = append(sample, bytes.Clone(r.value)), size+len(r.value)
 				return len(sample)-before < sampleRows && size < maxCommitBytes
 			})
 		})

@@ -202,6 +202,10 @@ func TestUnknownFieldsWithoutSchema(t *testing.T) {
 	putRow(t, tb, []anything{square{1}})
 	newer := bytes.Replace(storedRow(t, tb), []byte("\xa1\x64Side\x01"), []byte("\xa2\x64Side\x01\x65Color\x07"), 1)
 	update(t, d, func(tx *Tx) error { return tx.write(txn.Write{Key: tb.at(1), Value: newer}) })
+	other := build[[]anything](t, d, "anys")
+	for range 3 { // tb gets the value that this handle has decoded
+		wantRow(t, other, []anything{square{1}})
+	}
 	update(t, d, func(tx *Tx) error {
 		v, err := tb.Get(tx, 1)
 		return errors.Join(err, tb.Put(tx, 1, append(v, "more")))
