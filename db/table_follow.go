@@ -183,10 +183,9 @@ func (f *follower) scan(ctx context.Context) (rows []fetched, _ error) {
 				return layout.GroupOfSlot(first) == group
 			}
 			return t.scan(tx, bounds{}, false, func(r row) bool {
-				key, value := r.key, r.value
-				seen = append(seen, string(key))
-				if f.isNews(fetched{key: key, value: value}) {
-					news = append(news, fetched{key: bytes.Clone(key), value: bytes.Clone(value)})
+				seen = append(seen, string(r.key))
+				if f.isNews(fetched{key: r.key, value: r.value}) {
+					news = append(news, fetched{key: bytes.Clone(r.key), value: bytes.Clone(r.value)})
 				}
 				return true
 			})
