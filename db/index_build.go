@@ -65,7 +65,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 	err := d.repeatBuild(ctx, func() error {
 		var version versionRow
 		var rows [][]byte
-		err := d.awaitQuorum(ctx, d.view, func(tx *Tx) (err error) {
+		err := t.buildStep(ctx, d.view, func(tx *Tx) (err error) {
 			version, err = versionTable.Get(tx, versionKey) // the local replica may lag
 			return err
 		})
@@ -73,7 +73,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 			return t.keepIndexes(ctx, atOpen)
 		}
 		if err == nil {
-			err = d.awaitQuorum(ctx, d.peek, func(tx *Tx) (err error) {
+			err = t.buildStep(ctx, d.peek, func(tx *Tx) (err error) {
 				rows, err = t.unindexedKeys(tx, nil)
 				return err
 			})
@@ -83,9 +83,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 		}
 		return err
 	})
-	r := t.newest.Load()
-	usable := !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil })
-	if usable && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
+	if t.canQuery() && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
 		t.upkeep.due.Store(0)
 		return nil
 	}
@@ -114,9 +112,26 @@ func (d *database) repeatBuild(ctx context.Context, build func() error) error {
 	}
 }
 
+// canQuery reports whether all declared indexes are usable.
+func (t *untypedTable) canQuery() bool {
+	r := t.newest.Load()
+	return !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil })
+}
+
+// txRunner is update, view or peek.
+type txRunner func(context.Context, func(*Tx) error) error
+
+// buildStep runs one transaction of a build. It waits for a majority only if NewTable cannot return without it.
+func (t *untypedTable) buildStep(ctx context.Context, run txRunner, fn func(*Tx) error) error {
+	if t.canQuery() {
+		return run(ctx, fn)
+	}
+	return databaseOf(t.db).awaitQuorum(ctx, run, fn)
+}
+
 // awaitQuorum runs one step of NewTable, and waits for a majority until ctx ends, or for the default timeout. A
 // transaction alone fails at once on a node that knows that it is cut off.
-func (d *database) awaitQuorum(ctx context.Context, run func(context.Context, func(*Tx) error) error, fn func(*Tx) error) error {
+func (d *database) awaitQuorum(ctx context.Context, run txRunner, fn func(*Tx) error) error {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
@@ -177,7 +192,7 @@ func (t *untypedTable) buildIndexes(ctx context.Context, at occasion) error {
 func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []indexWork, revision uint64, err error) {
 	d := databaseOf(t.db)
 	var def definition
-	err = d.awaitQuorum(ctx, d.update, func(tx *Tx) (err error) {
+	err = t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -239,7 +254,7 @@ func (t *untypedTable) declares(s *storedIndex) bool { return slices.ContainsFun
 func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) error {
 	d := databaseOf(t.db)
 	var def definition
-	err := d.awaitQuorum(ctx, d.update, func(tx *Tx) (err error) {
+	err := t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -278,7 +293,7 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 // dropIndexes removes the stored indexes that match.
 func (t *untypedTable) dropIndexes(ctx context.Context, match func(storedIndex) bool) error {
 	d := databaseOf(t.db)
-	return d.awaitQuorum(ctx, d.update, func(tx *Tx) error {
+	return t.buildStep(ctx, d.update, func(tx *Tx) error {
 		def, err := tx.current(t.tableRef)
 		if err != nil || !slices.ContainsFunc(def.Indexes, match) {
 			return err
@@ -297,7 +312,7 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 	for _, rest := range t.ranges(layout) {
 		for more := true; more; {
 			var page sweepPage
-			err := d.awaitQuorum(ctx, d.peek, func(tx *Tx) (err error) {
+			err := t.buildStep(ctx, d.peek, func(tx *Tx) (err error) {
 				if tx.layout() != layout {
 					return fmt.Errorf("%w: a group has split", errViewOver)
 				}
@@ -413,7 +428,7 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	for from := []byte(nil); ; {
 		var keys [][]byte
 		// peek would miss the entries of a commit that is still prepared.
-		err := d.awaitQuorum(ctx, d.view, func(tx *Tx) error {
+		err := t.buildStep(ctx, d.view, func(tx *Tx) error {
 			keys = nil
 			return w.keys.eachPending(tx, from, func(row, _ []byte) bool {
 				keys = append(keys, row)
@@ -447,7 +462,7 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 		var batch [][]byte
 		var left error
 		attempts := 0
-		err := d.awaitQuorum(ctx, d.update, func(tx *Tx) error {
+		err := t.buildStep(ctx, d.update, func(tx *Tx) error {
 			if attempts++; attempts > 1 { // a smaller batch meets fewer writers
 				size = max(size/2, 1)
 			}

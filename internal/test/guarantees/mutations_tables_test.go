@@ -19,8 +19,11 @@ var tableMutations = []mutation{
 		}
 		return err`)},
 	{61, "other-build-leaves-no-pending-entry", tableHistories, change("db/index_write.go",
-		`} else if !w.Delete {`,
-		`} else if !w.Delete && !BUG {`)},
+		`keys, x := t.keysOf(s), t.functionFor(s)`,
+		`keys, x := t.keysOf(s), t.functionFor(s)
+		if BUG && x == nil {
+			return nil, nil
+		}`)},
 	{61, "delete-leaves-its-record", tableHistories, change("db/index_write.go",
 		`return append(writes, txn.Write{Key: record, Delete: true}), nil`,
 		`if BUG {
