@@ -184,6 +184,7 @@ func (h *tableHistory) run() {
 		h.roll(build, h.abandonIndex)
 	}
 	h.hold(true)
+	h.race()
 	h.converge("all rows are indexed", func() error { return h.auditIndexes(true) })
 }
 
@@ -246,6 +247,35 @@ func (h *tableHistory) restart(name string, build historyBuild) *historyProgram 
 	h.opts.NoReplicas = h.storesNothing(name)
 	h.reboot(name)
 	return h.launch(name, build)
+}
+
+// race lets all nodes claim a new owner at the same moment, and then a new code. Each time, only one may succeed.
+func (h *tableHistory) race() {
+	together := func(claim func(*historyTx, check.Row)) {
+		var racers sync.WaitGroup
+		keys := h.rng.Perm(check.TableKeys)
+		for i, name := range h.names {
+			p, r := h.programs[name], check.Row{Key: keys[i], Version: int(h.now())}
+			racers.Go(func() { p.transact(p.db.Update, func(tx *historyTx) { claim(tx, r) }) })
+		}
+		racers.Wait()
+	}
+	for round := 1; round <= 3 && !h.form.lossy; round++ {
+		together(func(tx *historyTx, r check.Row) {
+			r.Owner, r.Amount = historyOwners+round, 1
+			q := check.Equal(check.ByOwner, check.Value{First: r.Owner})
+			if tx.p.indexes[q.Order] == nil {
+				q = check.Equal(check.ByAmount, check.Value{First: r.Owner, Second: r.Amount})
+			}
+			if tx.count(q) == 0 {
+				tx.write(r)
+			}
+		})
+		together(func(tx *historyTx, r check.Row) {
+			r.Code = historyCodes + round
+			tx.write(r)
+		})
+	}
 }
 
 // interruptBuild returns at some moment while a program builds or verifies its indexes, if it has any.
