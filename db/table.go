@@ -160,28 +160,14 @@ func (t *Table[K, V]) Backward(tx *Tx, r Range[K]) iter.Seq2[Row[K, V], error] {
 //go:noinline
 func (t *Table[K, V]) rows(tx *Tx, r Range[K], backward bool) iter.Seq2[Row[K, V], error] {
 	return func(yield func(Row[K, V], error) bool) {
-		var b bounds
-		if r.From != nil {
-			b.from = t.at(*r.From)
-		}
-		if r.To != nil {
-			b.to = t.at(*r.To)
-		}
-		var partition []byte
-		switch {
-		case r.Partition == nil || t.core.part == "":
-		case t.partOf != nil:
-			b.slot, partition = t.at(*r.Partition), bytes.Clone(t.partOf(*r.Partition))
-		default:
-			b = b.only(t.at(*r.Partition))
-		}
+		b, inPartition := t.boundsOf(r)
 		stopped := false
 		next := new(Row[K, V])
 		err := t.core.scan(tx, b, backward, func(stored row) bool {
 			*next = Row[K, V]{}
 			err := t.core.readRow(stored, &next.Key, &next.Value)
-			if err == nil && b.slot != nil && t.partOf != nil && !bytes.Equal(t.partOf(next.Key), partition) {
-				return true // partitions share slots
+			if err == nil && inPartition != nil && !inPartition(next.Key) {
+				return true
 			}
 			stopped = !yield(*next, err) || err != nil
 			return !stopped
@@ -190,4 +176,24 @@ func (t *Table[K, V]) rows(tx *Tx, r Range[K], backward bool) iter.Seq2[Row[K, V
 			yield(Row[K, V]{}, err)
 		}
 	}
+}
+
+// boundsOf returns the stored keys of a range. inPartition is nil unless those include rows of other partitions, which
+// share the slot.
+func (t *Table[K, V]) boundsOf(r Range[K]) (b bounds, inPartition func(K) bool) {
+	if r.From != nil {
+		b.from = t.at(*r.From)
+	}
+	if r.To != nil {
+		b.to = t.at(*r.To)
+	}
+	if r.Partition == nil || t.core.part == "" {
+		return b, nil
+	}
+	if t.partOf == nil {
+		return b.only(t.at(*r.Partition)), nil
+	}
+	b.slot = t.at(*r.Partition)
+	partition := bytes.Clone(t.partOf(*r.Partition))
+	return b, func(k K) bool { return bytes.Equal(t.partOf(k), partition) }
 }

@@ -6,11 +6,15 @@ package db
 
 import (
 	"bytes"
+	"encoding"
+	"encoding/gob"
+	"encoding/json"
 	"reflect"
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/rowcache"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/clone"
 )
 
@@ -21,9 +25,19 @@ type valueCopier struct {
 	pointer reflect.Type // to a value. Handles of one table may differ in it
 }
 
+// decoders may build values whose pointers matter, such as those to interned constants.
+var decoders = []reflect.Type{
+	reflect.TypeFor[encoding.BinaryUnmarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
+	reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[gob.GobDecoder](), reflect.TypeFor[etf.TermUnmarshaler](),
+}
+
 func copierOf(value reflect.Type) valueCopier {
 	plan, err := clone.Of(value)
-	if err != nil || plan.MayHaveMethod() { // a shallow Clone method would let a reader change the kept value
+	if err != nil {
+		return valueCopier{}
+	}
+	// This also finds interfaces and Clone methods. A shallow one would let a reader change the kept value.
+	if !plan.Flat() && plan.MayHaveMethod(decoders...) {
 		return valueCopier{}
 	}
 	return valueCopier{plan, reflect.PointerTo(value)}
@@ -33,12 +47,36 @@ func (c valueCopier) copy(to, from typedPointer) error {
 	return c.plan.Copy(reflect.ValueOf(to).UnsafePointer(), reflect.ValueOf(from).UnsafePointer())
 }
 
-// kept returns the decoded value of a row in memory, or nil.
-func (c valueCopier) kept(decoded *atomic.Pointer[any]) typedPointer {
-	if v := decoded.Load(); v != nil && reflect.TypeOf(*v) == c.pointer {
-		return *v
+// mayLackFields wraps a kept value whose row may have fields that the type lacks. Each handle that reads it must learn
+// that, as it would by decoding, or its next write would erase them.
+type mayLackFields struct{ value typedPointer }
+
+// keep stores the value that this handle has decoded from a row in memory.
+func (t *untypedTable) keep(decoded *atomic.Pointer[any], v typedPointer) {
+	if t.values.metUnknown.Load() {
+		v = mayLackFields{v}
 	}
-	return nil
+	decoded.Store(&v)
+}
+
+// kept returns the decoded value of a row in memory, or nil.
+func (t *untypedTable) kept(decoded *atomic.Pointer[any]) typedPointer {
+	stored := decoded.Load()
+	if stored == nil {
+		return nil
+	}
+	v := *stored
+	partial, isPartial := v.(mayLackFields)
+	if isPartial {
+		v = partial.value
+	}
+	if reflect.TypeOf(v) != t.copier.pointer {
+		return nil
+	}
+	if isPartial && !t.values.metUnknown.Load() {
+		t.values.metUnknown.Store(true)
+	}
+	return v
 }
 
 // sharedValue returns the value of a row, which the caller must not change. It is nil for a row that is not in memory.
@@ -47,7 +85,7 @@ func (t *untypedTable) sharedValue(r row) (typedPointer, error) {
 		return nil, nil
 	}
 	if r.cached != nil {
-		if v := t.copier.kept(&r.cached.Decoded); v != nil {
+		if v := t.kept(&r.cached.Decoded); v != nil {
 			return v, nil
 		}
 	}
@@ -70,24 +108,24 @@ func (t *untypedTable) sharedValue(r row) (typedPointer, error) {
 
 // sharedCopy is sharedValue for a row of a table that is in memory as a whole.
 func (t *untypedTable) sharedCopy(r *rowCopy) (typedPointer, error) {
-	if v := t.copier.kept(&r.decoded); v != nil {
+	if v := t.kept(&r.decoded); v != nil {
 		return v, nil
 	}
 	v, err := t.decodeValue(r.value)
 	if err == nil {
-		r.decoded.Store(new(v))
+		t.keep(&r.decoded, v)
 	}
 	return v, err
 }
 
 // sharedCached is sharedValue for a row of the cache. It keeps no value that is far larger than the cache assumes.
 func (t *untypedTable) sharedCached(r *rowcache.Row) (typedPointer, error) {
-	if v := t.copier.kept(&r.Decoded); v != nil {
+	if v := t.kept(&r.Decoded); v != nil {
 		return v, nil
 	}
 	v, err := t.decodeValue(r.Value)
 	if err == nil && t.copier.plan.Size(reflect.ValueOf(v).UnsafePointer()) <= 2*rowcache.Size(r.Key, r.Value) {
-		r.Decoded.Store(new(v))
+		t.keep(&r.Decoded, v)
 	}
 	return v, err
 }

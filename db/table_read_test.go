@@ -3,6 +3,7 @@
 package db
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -18,10 +19,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/etf"
 )
 
 func init() {
 	banyan.RegisterType[basket]("#{}")
+	banyan.RegisterType[widerBasket]("#{}")
 	banyan.RegisterType[shallowBasket]("#{}")
 }
 
@@ -29,6 +32,11 @@ type basket struct {
 	Items []string
 	Tags  map[string]int
 	Next  *int
+}
+
+type widerBasket struct {
+	Items []string
+	Owner string
 }
 
 func newBasket(n int) basket { return basket{[]string{fmt.Sprint(n)}, map[string]int{"n": n}, &n} }
@@ -127,6 +135,28 @@ func TestShallowCloneMethodDoesNotShareRows(t *testing.T) {
 	})
 }
 
+// Only decoding shows the unknown fields of a row that has no schema. The second handle does not decode it.
+func TestKeptValueReportsUnknownFields(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openOn(t, vfs.NewMem())
+		first, second := openTable[int, basket](t, d, "baskets"), openTable[int, basket](t, d, "baskets")
+		term, err := etf.Marshal(widerBasket{Items: []string{"a"}, Owner: "ann"})
+		noError(t, err)
+		update(t, d, func(tx *Tx) error { return tx.write(txn.Write{Key: first.at(1), Value: term}) })
+		_, _, err = first.Dirty(t.Context(), 1)
+		noError(t, err)
+		update(t, d, func(tx *Tx) error {
+			b, err := second.Get(tx, 1)
+			return cmp.Or(err, second.Put(tx, 1, b))
+		})
+		noError(t, d.View(t.Context(), func(tx *Tx) error {
+			stored, _, err := tx.get(first.at(1))
+			want(t, bytes.Contains(stored, []byte("ann")), true)
+			return err
+		}))
+	})
+}
+
 // TestViewKeepsItsMomentWhileTheCacheMovesOn reads rows in a View that were written and cached after it began.
 func TestViewKeepsItsMomentWhileTheCacheMovesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -185,7 +215,8 @@ func TestRangeInOnePartition(t *testing.T) {
 				count++
 			}
 			want(t, len(tx.parts), 1)
-			if attempts++; attempts == 1 {
+			attempts++
+			if attempts == 1 {
 				concurrently(func() { update(t, d, func(tx *Tx) error { return by.Put(tx, 11, 0) }) })
 			}
 			return by.Put(tx, 2, count)

@@ -41,7 +41,8 @@ func (tx *Tx) openRanges(ranges []txn.Scan) (parts []*part, err error) {
 	}
 	parts = make([]*part, len(ranges))
 	for i := range ranges {
-		if parts[i], err = tx.part(tx.layout().GroupOf(ranges[i].From)); err != nil {
+		parts[i], err = tx.part(tx.layout().GroupOf(ranges[i].From))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -92,7 +93,7 @@ func (tx *Tx) openFar(parts []*part) error {
 
 // ReadQuorum implements twophase.World.
 func (w *world) ReadQuorum(ctx context.Context, q host.QuorumRead) []host.Confirmed {
-	if w.member != nil && !w.member.mayReadQuorum() {
+	if w.member != nil && w.version() < txn.VersionTables { // older builds do not answer
 		return nil
 	}
 	inRAM := func(group uint64) bool { return txn.ClassOf(group).InRAM() }
@@ -107,14 +108,6 @@ func (w *world) ReadQuorum(ctx context.Context, q host.QuorumRead) []host.Confir
 	return list
 }
 
-// mayReadQuorum reports whether all nodes answer quorum reads.
-func (m *member) mayReadQuorum() bool {
-	if !m.quorumReads.Load() && m.db.version() >= txn.VersionTables {
-		m.quorumReads.Store(true)
-	}
-	return m.quorumReads.Load()
-}
-
 // readQuorumAt is ReadQuorum for the groups of one engine.
 func (d *database) readQuorumAt(ctx context.Context, e *engine, q host.QuorumRead) []host.Confirmed {
 	if d.member == nil {
@@ -125,9 +118,10 @@ func (d *database) readQuorumAt(ctx context.Context, e *engine, q host.QuorumRea
 		return !ok || s.engine != e || !s.readsHere() || s.isCutOff()
 	}
 	if slices.ContainsFunc(q.Needed, unfit) {
-		if q.Needed = slices.DeleteFunc(slices.Clone(q.Needed), unfit); len(q.Needed) == 0 {
-			return nil
-		}
+		q.Needed = slices.DeleteFunc(slices.Clone(q.Needed), unfit)
+	}
+	if len(q.Needed) == 0 {
+		return nil
 	}
 	began := d.clock()
 	list := e.host().ReadQuorum(ctx, q)

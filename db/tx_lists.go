@@ -65,7 +65,8 @@ func (c *collector) add(r row) {
 		return
 	}
 	c.rows = append(c.rows, r)
-	if c.free -= rowcache.Size(r.key, r.value); c.free < 0 {
+	c.free -= rowcache.Size(r.key, r.value)
+	if c.free < 0 {
 		c.rows = nil
 	}
 }

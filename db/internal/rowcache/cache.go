@@ -1,12 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rowcache keeps rows of a state store in memory, so that a read neither searches the store nor decodes the
-// row again. It has single rows, and ordered lists of the rows of tables that were scanned whole. Its size is bounded.
-//
-// The store announces each change before it makes it, and the cache drops or replaces what is about to change. So a
-// cached row is always the newest one, and it is also right for an older snapshot if its version is not beyond that
-// snapshot's index. A reader may add only what it has read after the last announced change of that
-// table was made.
 package rowcache
 
 import (
@@ -184,12 +177,14 @@ func (c *Cache) evict() {
 func (c *Cache) evictFrom(g *group) {
 	keep := g.size - g.size/16
 	for _, r := range g.rows {
-		if c.dropRow(g, r.Key); g.size <= keep {
+		c.dropRow(g, r.Key)
+		if g.size <= keep {
 			return
 		}
 	}
 	for id := range g.lists {
-		if c.dropList(g, id); g.size <= keep {
+		c.dropList(g, id)
+		if g.size <= keep {
 			return
 		}
 	}

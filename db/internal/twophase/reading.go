@@ -53,7 +53,8 @@ func (r *Reading) IsCurrent(group, index uint64) bool {
 
 // ConfirmAll confirms the needed groups at once, unless r has them. It confirms as many of the others as is cheap.
 func (c *Coordinator) ConfirmAll(ctx context.Context, r *Reading, needed, others []uint64) error {
-	if needed = r.without(needed); len(needed) == 0 {
+	needed = r.without(needed)
+	if len(needed) == 0 {
 		return nil
 	}
 	// An attempt that needs a second round reads several groups while they are written. It would need one for each.

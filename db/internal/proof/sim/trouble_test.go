@@ -24,8 +24,10 @@ var troubles = []struct {
 func putBack(o *Options) { o.PutBack, o.Calm = true, true }
 func expel(o *Options)   { o.Expel, o.Calm = true, true }
 func dawdle(o *Options)  { o.Dawdle, o.Calm = true, true }
-func sparse(o *Options)  { o.Sparse, o.Nodes = true, 3 }
 func twin(o *Options)    { o.Twin, o.Calm = true, true }
+
+// sparse gives each node a replica of each group. No node is left to replace a lost one, so there are no faults.
+func sparse(o *Options) { o.Sparse, o.Nodes, o.Calm = true, 3, true }
 
 // troubled adds one trouble, or none, to the faults of a run. The seed says which: each meets each mood.
 func troubled(o Options) Options {
