@@ -133,8 +133,8 @@ type Range[K any] struct {
 	// From is the first key, To the first behind the last; nil: no bound.
 	From, To *K
 	// Partition limits the range to the rows that have the same partition key as this key: see PartitionBy. Such a
-	// range reads one group, and any other range of a partitioned table reads all. A table that is not partitioned
-	// ignores it.
+	// range reads one group, and any other range of a partitioned table reads all. It has no meaning for an index, or
+	// for a table that is not partitioned.
 	Partition *K
 }
 
