@@ -19,7 +19,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/etf"
 )
 
 func init() {
@@ -140,10 +139,13 @@ func TestKeptValueReportsUnknownFields(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openOn(t, vfs.NewMem())
 		first, second := openTable[int, basket](t, d, "baskets"), openTable[int, basket](t, d, "baskets")
-		term, err := etf.Marshal(widerBasket{Items: []string{"a"}, Owner: "ann"})
-		noError(t, err)
-		update(t, d, func(tx *Tx) error { return tx.write(txn.Write{Key: first.at(1), Value: term}) })
-		_, _, err = first.Dirty(t.Context(), 1)
+		wider := openTable[int, widerBasket](t, d, "wider")
+		update(t, d, func(tx *Tx) error { return wider.Put(tx, 1, widerBasket{Items: []string{"a"}, Owner: "ann"}) })
+		update(t, d, func(tx *Tx) error {
+			stored, _, err := tx.get(wider.at(1))
+			return cmp.Or(err, tx.write(txn.Write{Key: first.at(1), Value: stored}))
+		})
+		_, _, err := first.Dirty(t.Context(), 1)
 		noError(t, err)
 		update(t, d, func(tx *Tx) error {
 			b, err := second.Get(tx, 1)
