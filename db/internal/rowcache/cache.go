@@ -242,12 +242,30 @@ func (r Reader) Newest(key []byte) *Row {
 	if r.g == nil {
 		return nil
 	}
+	row, listed := r.find(key)
+	if listed && r.admits(row.size()) { // a search of the list costs more than a lookup in the map
+		r.At(row.index).add(row.Row)
+	}
+	return row.Row
+}
+
+// found is a row, and an index at which it is the newest.
+type found struct {
+	*Row
+	index uint64
+}
+
+func (r Reader) find(key []byte) (row found, listed bool) {
 	r.g.mu.RLock()
 	defer r.g.mu.RUnlock()
 	if !r.isValid() {
-		return nil
+		return found{}, false
 	}
-	return r.g.rows[string(key)]
+	if row := r.g.rows[string(key)]; row != nil {
+		return found{Row: row}, false
+	}
+	row = found{r.g.listed(key), r.g.changed}
+	return row, row.Row != nil
 }
 
 // Get returns the row of a key in the Reader's state, or nil if that is not cached.
@@ -260,23 +278,27 @@ func (r Reader) Get(key []byte) *Row {
 
 // Add offers a row of the Reader's state. It returns the cached copy, or nil.
 func (r Reader) Add(key, value []byte, version uint64) *Row {
-	size := Size(key, value)
-	if r.g == nil || size > r.c.maxRowSize() || !r.c.admits(size) {
+	if r.g == nil || !r.admits(Size(key, value)) {
 		return nil
 	}
-	row := newRow(key, value, version)
+	return r.add(newRow(key, value, version))
+}
+
+func (r Reader) admits(size int) bool { return size <= r.c.maxRowSize() && r.c.admits(size) }
+
+func (r Reader) add(row *Row) *Row {
 	defer r.c.evict()
 	r.g.mu.Lock()
 	defer r.g.mu.Unlock()
-	if !r.mayAdd(key) {
+	if !r.mayAdd(row.Key) {
 		return nil
 	}
 	if r.g.rows == nil {
 		r.g.rows = map[string]*Row{}
 	}
-	r.c.dropRow(r.g, key)
-	r.g.rows[string(key)] = row
-	r.c.grow(r.g, size)
+	r.c.dropRow(r.g, row.Key)
+	r.g.rows[string(row.Key)] = row
+	r.c.grow(r.g, row.size())
 	return row
 }
 

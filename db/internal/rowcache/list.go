@@ -31,6 +31,11 @@ func listOf(s txn.Scan) (id listID, ok bool) {
 	return listID{table, slotOf(s.From), s.More}, true
 }
 
+func (id listID) has(key []byte) bool {
+	table, ok := txn.TableOf(key)
+	return ok && table == id.table && slotOf(key) >= id.slot && slotOf(key) <= id.slot+id.more
+}
+
 func endsWithTable(s txn.Scan) bool {
 	const last = txn.PrefixLen - 1
 	return len(s.To) == txn.PrefixLen && bytes.Equal(s.To[:last], s.From[:last]) && s.To[last] == s.From[last]+1
@@ -67,12 +72,8 @@ func (c *Cache) dropList(g *group, id listID) {
 
 // changeLists records a write in the lists that have its key.
 func (c *Cache) changeLists(g *group, key, stored []byte, deleted bool) {
-	table, ok := txn.TableOf(key)
-	if !ok {
-		return
-	}
 	for id, l := range g.lists {
-		if slot := slotOf(key); id.table != table || slot < id.slot || slot > id.slot+id.more {
+		if !id.has(key) {
 			continue
 		}
 		var version uint64
@@ -94,6 +95,27 @@ func (c *Cache) changeLists(g *group, key, stored []byte, deleted bool) {
 		l.size += size
 		c.grow(g, size)
 	}
+}
+
+// listed returns the newest row of a key if a list has it, or nil. A pending write may not be in the store yet.
+func (g *group) listed(key []byte) *Row {
+	for id, l := range g.lists {
+		if !id.has(key) || l.pending[string(key)] != nil {
+			continue
+		}
+		if i := position(l.rows, key); i < len(l.rows) && bytes.Equal(l.rows[i].Key, key) {
+			return l.rows[i]
+		}
+	}
+	return nil
+}
+
+// position returns where a key is in the rows of a list, or would be.
+func position(rows []*Row, key []byte) int {
+	i, _ := slices.BinarySearchFunc(rows, txn.Inner(key), func(row *Row, inner []byte) int {
+		return bytes.Compare(txn.Inner(row.Key), inner)
+	})
+	return i
 }
 
 // merge moves the pending writes into the rows.
@@ -133,14 +155,8 @@ func (r Reader) List(s txn.Scan) (rows []*Row, ok bool) {
 	}
 	// A merge costs the length of the list. A short range in one slot is cheaper to read from the store.
 	rows, ok = r.list(id, s.More > 0 || IsWhole(s))
-	position := func(key []byte) int {
-		i, _ := slices.BinarySearchFunc(rows, txn.Inner(key), func(row *Row, inner []byte) int {
-			return bytes.Compare(txn.Inner(row.Key), inner)
-		})
-		return i
-	}
-	from := position(s.From)
-	return rows[from:max(from, position(s.To))], ok
+	from := position(rows, s.From)
+	return rows[from:max(from, position(rows, s.To))], ok
 }
 
 func (r Reader) list(id listID, mayMerge bool) (rows []*Row, ok bool) {
