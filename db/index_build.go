@@ -65,7 +65,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 	err := d.repeatBuild(ctx, func() error {
 		var version versionRow
 		var rows [][]byte
-		err := d.view(ctx, func(tx *Tx) (err error) {
+		err := t.buildStep(ctx, d.view, func(tx *Tx) (err error) {
 			version, err = versionTable.Get(tx, versionKey) // the local replica may lag
 			return err
 		})
@@ -73,7 +73,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 			return t.keepIndexes(ctx, atOpen)
 		}
 		if err == nil {
-			err = d.peek(ctx, func(tx *Tx) (err error) {
+			err = t.buildStep(ctx, d.peek, func(tx *Tx) (err error) {
 				rows, err = t.unindexedKeys(tx, nil)
 				return err
 			})
@@ -83,9 +83,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 		}
 		return err
 	})
-	r := t.newest.Load()
-	usable := !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil })
-	if usable && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
+	if t.canQuery() && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
 		t.upkeep.due.Store(0)
 		return nil
 	}
@@ -109,6 +107,35 @@ func (d *database) repeatBuild(ctx context.Context, build func() error) error {
 		err := build()
 		passing := errors.Is(err, errViewOver) || errors.Is(err, ErrUnknown) || errors.Is(err, ErrConflict)
 		if !passing || attempt == maxBuildAttempts || d.pause(ctx, attempt) != nil {
+			return err
+		}
+	}
+}
+
+// canQuery reports whether all declared indexes are usable.
+func (t *untypedTable) canQuery() bool {
+	r := t.newest.Load()
+	return !slices.ContainsFunc(t.indexes, func(x *index) bool { return r.usable(x) == nil })
+}
+
+// txRunner is update, view or peek.
+type txRunner func(context.Context, func(*Tx) error) error
+
+// buildStep runs one transaction of a build. It waits for a majority only if NewTable cannot return without it.
+func (t *untypedTable) buildStep(ctx context.Context, run txRunner, fn func(*Tx) error) error {
+	if t.canQuery() {
+		return run(ctx, fn)
+	}
+	return databaseOf(t.db).awaitQuorum(ctx, run, fn)
+}
+
+// awaitQuorum runs one step of NewTable, and waits for a majority until ctx ends, or for the default timeout. A
+// transaction alone fails at once on a node that knows that it is cut off.
+func (d *database) awaitQuorum(ctx context.Context, run txRunner, fn func(*Tx) error) error {
+	ctx, cancel := d.limit(ctx)
+	defer cancel()
+	for attempt := 0; ; attempt++ {
+		if err := run(ctx, fn); !errors.Is(err, ErrNoQuorum) || d.pause(ctx, attempt) != nil {
 			return err
 		}
 	}
@@ -165,7 +192,7 @@ func (t *untypedTable) buildIndexes(ctx context.Context, at occasion) error {
 func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []indexWork, revision uint64, err error) {
 	d := databaseOf(t.db)
 	var def definition
-	err = d.update(ctx, func(tx *Tx) (err error) {
+	err = t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -225,8 +252,9 @@ func (t *untypedTable) declares(s *storedIndex) bool { return slices.ContainsFun
 
 // completeIndexes is step 4.
 func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) error {
+	d := databaseOf(t.db)
 	var def definition
-	err := databaseOf(t.db).update(ctx, func(tx *Tx) (err error) {
+	err := t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
 		if def, err = tx.current(t.tableRef); err != nil {
 			return err
 		}
@@ -264,7 +292,8 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 
 // dropIndexes removes the stored indexes that match.
 func (t *untypedTable) dropIndexes(ctx context.Context, match func(storedIndex) bool) error {
-	return databaseOf(t.db).update(ctx, func(tx *Tx) error {
+	d := databaseOf(t.db)
+	return t.buildStep(ctx, d.update, func(tx *Tx) error {
 		def, err := tx.current(t.tableRef)
 		if err != nil || !slices.ContainsFunc(def.Indexes, match) {
 			return err
@@ -283,7 +312,7 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 	for _, rest := range t.ranges(layout) {
 		for more := true; more; {
 			var page sweepPage
-			err := d.peek(ctx, func(tx *Tx) (err error) {
+			err := t.buildStep(ctx, d.peek, func(tx *Tx) (err error) {
 				if tx.layout() != layout {
 					return fmt.Errorf("%w: a group has split", errViewOver)
 				}
@@ -398,7 +427,8 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	var first error // why the first row stays pending
 	for from := []byte(nil); ; {
 		var keys [][]byte
-		err := d.view(ctx, func(tx *Tx) error { // peek would miss the entries of a commit that is still prepared
+		// peek would miss the entries of a commit that is still prepared.
+		err := t.buildStep(ctx, d.view, func(tx *Tx) error {
 			keys = nil
 			return w.keys.eachPending(tx, from, func(row, _ []byte) bool {
 				keys = append(keys, row)
@@ -427,11 +457,12 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, pending bool, problem *error) error {
 	// After this many attempts the batch has one row, and a writer keeps changing it.
 	const maxPendingAttempts = 12
+	d := databaseOf(t.db)
 	for size := indexBatch; len(keys) > 0; {
 		var batch [][]byte
 		var left error
 		attempts := 0
-		err := databaseOf(t.db).update(ctx, func(tx *Tx) error {
+		err := t.buildStep(ctx, d.update, func(tx *Tx) error {
 			if attempts++; attempts > 1 { // a smaller batch meets fewer writers
 				size = max(size/2, 1)
 			}
