@@ -46,7 +46,9 @@
 // tables it reads from memory. [Table.Follow] reports the rows that change, and [Table.Subscribe] notifies a process
 // that some have.
 //
-// Every node can read and write every table. A node with a replica reads locally, after asking the leader how recent
+// [Index] and [Unique] find rows by other values than their keys, in the same transactions.
+//
+// Every node can read and write every table. A node with a replica reads locally, after asking a quorum how recent
 // the replica must be. Other nodes read through the leader.
 //
 // # Handle commit errors
