@@ -50,19 +50,19 @@ var hostBugs = []bug{
 }
 
 var tradeBugs = []bug{
-	{name: "ForgetLocks"},                            // prepares without taking locks
-	{name: "ForgetSession", from: 1},                 // carries a commit out again that comes again
-	{name: "DropRecord"},                             // lets the record go when the transaction is decided, and not when it is resolved
-	{name: "ForgetRecord", rare: true},               // forgets a session in one group while a part of a transaction of it is prepared in another
-	{name: "PassLock"},                               // lets a reader pass by the lock of a transaction without asking how it ended
-	{name: "AnswerBeforeRecord", from: 8},            // acknowledges a commit when all is prepared
-	{name: "AbortCommitted"},                         // lets who meets the lock of a committed transaction give its part up
-	{name: "CommitAnyway"},                           // acknowledges a commit whose decision was refused
-	{name: "SurelyNot", rare: true},                  // says of a transaction of unknown outcome that it is not committed
-	{name: "ForgetUnsealed", from: 195, with: expel}, // forgets a session that may still be in use without sealing it
-	{name: "ReadAnywhere", from: 48, with: dawdle},   // lets a reader forget where Confirm told it to read
-	{name: "RepeatSession", from: 52, with: putBack}, // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
-	{name: "CurrentAnyIndex", with: sparse},          // skips the validation of a view whose group has moved since it was confirmed
+	{name: "ForgetLocks"},                             // prepares without taking locks
+	{name: "ForgetSession", from: 1},                  // carries a commit out again that comes again
+	{name: "DropRecord"},                              // lets the record go when the transaction is decided, and not when it is resolved
+	{name: "ForgetRecord", rare: true},                // forgets a session in one group while a part of a transaction of it is prepared in another
+	{name: "PassLock"},                                // lets a reader pass by the lock of a transaction without asking how it ended
+	{name: "AnswerBeforeRecord", from: 8},             // acknowledges a commit when all is prepared
+	{name: "AbortCommitted"},                          // lets who meets the lock of a committed transaction give its part up
+	{name: "CommitAnyway"},                            // acknowledges a commit whose decision was refused
+	{name: "SurelyNot", rare: true},                   // says of a transaction of unknown outcome that it is not committed
+	{name: "ForgetUnsealed", from: 195, with: expel},  // forgets a session that may still be in use without sealing it
+	{name: "ReadAnywhere", from: 48, with: dawdle},    // lets a reader forget where Confirm told it to read
+	{name: "RepeatSession", from: 52, with: putBack},  // names sessions by how often a store was opened, which comes again when the folder is put back from a copy
+	{name: "CurrentAnyIndex", from: 22, with: sparse}, // skips the validation of a view whose group has moved since it was confirmed
 }
 
 func quorumReads(o *Options) { o.QuorumReads = true }
