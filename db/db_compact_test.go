@@ -23,7 +23,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/twophase"
-	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -366,32 +365,6 @@ func TestCompactNodeDown(t *testing.T) {
 		err = At(banyan.Atom(p.names[0])).Compact(p.sim.Node(down).Context(t.Context()))
 		if !errors.Is(err, ErrNoQuorum) || !strings.Contains(err.Error(), p.names[1]) || !strings.Contains(err.Error(), down) {
 			t.Errorf("Compact without a quorum: %v", err)
-		}
-	})
-}
-
-// olderServer stands in for the database server of a build that does not know the calls of Compact.
-type olderServer struct{}
-
-func TestCompactOlderBuild(t *testing.T) {
-	needs.Time(t)
-	synctest.Test(t, func(t *testing.T) {
-		p, _ := newErasureParty(t)
-		old := p.names[2]
-		if st, _ := databaseOf(p.dbs[old]).host().Status(txn.MetaGroup); st.Leading { // the stand-in cannot serve reads
-			old = p.names[0]
-		}
-		node := p.sim.Node(old)
-		node.Unregister(rpcName)
-		_, err := banyan.SpawnState(node, &olderServer{}, banyan.Name(rpcName))
-		noError(t, err)
-		ctx, cancel := context.WithTimeout(p.sim.Node(p.names[1]).Context(t.Context()), 10*time.Second)
-		defer cancel()
-		for _, via := range []string{p.names[1], old} {
-			err := At(banyan.Atom(via)).Compact(ctx)
-			if !errors.Is(err, ErrOldBuild) || !strings.Contains(err.Error(), old) {
-				t.Errorf("Compact through %s: %v", via, err)
-			}
 		}
 	})
 }

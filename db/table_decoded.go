@@ -40,7 +40,34 @@ func copierOf(value reflect.Type) valueCopier {
 	if !plan.Flat() && plan.MayHaveMethod(decoders...) {
 		return valueCopier{}
 	}
+	if hasErrorPointer(value, map[reflect.Type]bool{}) {
+		return valueCopier{}
+	}
 	return valueCopier{plan, reflect.PointerTo(value)}
+}
+
+// hasErrorPointer reports whether a type has a pointer that implements error. Package clone shares such a pointer, to
+// keep its identity, but a reader may change what it points to.
+func hasErrorPointer(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] {
+		return false
+	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer:
+		return t.Implements(reflect.TypeFor[error]()) || hasErrorPointer(t.Elem(), seen)
+	case reflect.Slice, reflect.Array:
+		return hasErrorPointer(t.Elem(), seen)
+	case reflect.Map:
+		return hasErrorPointer(t.Key(), seen) || hasErrorPointer(t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if hasErrorPointer(f.Type, seen) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (c valueCopier) copy(to, from typedPointer) error {

@@ -123,6 +123,9 @@ func (d *database) readQuorumAt(ctx context.Context, e *engine, q host.QuorumRea
 	if len(q.Needed) == 0 {
 		return nil
 	}
+	if q.AwaitOthers && slices.ContainsFunc(q.Others, unfit) { // a replica that is far behind would hold up each read
+		q.Others = slices.DeleteFunc(slices.Clone(q.Others), unfit)
+	}
 	began := d.clock()
 	list := e.host().ReadQuorum(ctx, q)
 	for _, c := range list {

@@ -48,32 +48,36 @@ type collector struct {
 	cache rowcache.Reader
 	whole txn.Scan
 	rows  []row
-	free  int // bytes; negative once the rows do not fit
+	free  *int // the bytes that all collectors of a scan have left; negative once the rows do not fit
 }
 
 // collectorFor returns nil unless the rows of a range should be cached.
-func collectorFor(p *part, s txn.Scan) *collector {
+func (m *merge) collectorFor(p *part, s txn.Scan) *collector {
 	v, ok := p.view.(*localView)
 	if !ok || !v.fills || !rowcache.IsWhole(s) {
 		return nil
 	}
-	return &collector{cache: v.cache, whole: s, free: v.on.cache.MaxListSize()}
+	if len(m.collectors) == 0 {
+		m.collectable = 2 * v.on.cache.MaxListSize()
+	}
+	return &collector{cache: v.cache, whole: s, free: &m.collectable}
 }
 
 func (c *collector) add(r row) {
-	if c == nil || c.free < 0 {
+	if c == nil {
+		return
+	}
+	if *c.free < 0 {
+		c.rows = nil
 		return
 	}
 	c.rows = append(c.rows, r)
-	c.free -= rowcache.Size(r.key, r.value)
-	if c.free < 0 {
-		c.rows = nil
-	}
+	*c.free -= rowcache.Size(r.key, r.value)
 }
 
 // offer hands the rows to the cache, after the scan has reached its end.
 func (c *collector) offer(backward bool) {
-	if c.free < 0 {
+	if *c.free < 0 {
 		return
 	}
 	list := make([]*rowcache.Row, len(c.rows))

@@ -38,9 +38,10 @@ type cursor struct {
 
 // merge gives the rows of several cursors in the order of their keys without the slots.
 type merge struct {
-	list       []*cursor
-	collectors []*collector
-	backward   bool
+	list        []*cursor
+	collectors  []*collector
+	collectable int // see collector.free
+	backward    bool
 }
 
 func (m *merge) Len() int { return len(m.list) }
@@ -70,7 +71,7 @@ func (m *merge) add(tx *Tx, p *part, s txn.Scan, counted *uint64) error {
 	if err != nil {
 		return err
 	}
-	c := collectorFor(p, s)
+	c := m.collectorFor(p, s)
 	if c != nil {
 		m.collectors = append(m.collectors, c)
 	}

@@ -67,6 +67,7 @@ type group struct {
 	tableChanged [32]uint64
 	rows         map[string]*Row
 	lists        map[listID]*list
+	wide         map[uint32]listID // by table, its one list of several slots
 	size         int
 }
 
@@ -100,7 +101,7 @@ func (c *Cache) grow(g *group, by int) {
 }
 
 func (c *Cache) clear(g *group) {
-	g.rows, g.lists = nil, nil
+	g.rows, g.lists, g.wide = nil, nil, nil
 	c.grow(g, -g.size)
 }
 
@@ -124,6 +125,9 @@ func (c *Cache) Changing(id, index uint64, writes batchrepr.Reader) {
 		kind, key, stored, ok, err := writes.Next()
 		if !ok && err == nil {
 			return
+		}
+		if err == nil && txn.IsOfSession(key) { // ordinary commits delete ranges of these
+			continue
 		}
 		isRow := kind == pebble.InternalKeyKindSet || kind == pebble.InternalKeyKindDelete
 		if err != nil || !isRow || bytes.Equal(key, level) { // a table is cleared, or the group splits

@@ -5,6 +5,7 @@ package rowcache
 import (
 	"bytes"
 	"encoding/binary"
+	"iter"
 	"maps"
 	"slices"
 
@@ -66,16 +67,33 @@ func compareRows(a, b *Row) int { return bytes.Compare(txn.Inner(a.Key), txn.Inn
 func (c *Cache) dropList(g *group, id listID) {
 	if l := g.lists[id]; l != nil {
 		delete(g.lists, id)
+		if id.more > 0 {
+			delete(g.wide, id.table)
+		}
 		c.grow(g, -l.size)
+	}
+}
+
+// listsWith yields the lists that have a key: that of its slot, and that of several.
+func (g *group) listsWith(key []byte) iter.Seq2[listID, *list] {
+	return func(yield func(listID, *list) bool) {
+		table, ok := txn.TableOf(key)
+		if !ok {
+			return
+		}
+		id := listID{table: table, slot: slotOf(key)}
+		if l := g.lists[id]; l != nil && !yield(id, l) {
+			return
+		}
+		if id, ok := g.wide[table]; ok && id.has(key) {
+			yield(id, g.lists[id])
+		}
 	}
 }
 
 // changeLists records a write in the lists that have its key.
 func (c *Cache) changeLists(g *group, key, stored []byte, deleted bool) {
-	for id, l := range g.lists {
-		if !id.has(key) {
-			continue
-		}
+	for id, l := range g.listsWith(key) {
 		var version uint64
 		var value []byte
 		var err error
@@ -99,8 +117,8 @@ func (c *Cache) changeLists(g *group, key, stored []byte, deleted bool) {
 
 // listed returns the newest row of a key if a list has it, or nil. A pending write may not be in the store yet.
 func (g *group) listed(key []byte) *Row {
-	for id, l := range g.lists {
-		if !id.has(key) || l.pending[string(key)] != nil {
+	for _, l := range g.listsWith(key) {
+		if l.pending[string(key)] != nil {
 			continue
 		}
 		if i := position(l.rows, key); i < len(l.rows) && bytes.Equal(l.rows[i].Key, key) {
@@ -189,9 +207,15 @@ func (r Reader) AddList(s txn.Scan, rows []*Row) {
 		return
 	}
 	if r.g.lists == nil {
-		r.g.lists = map[listID]*list{}
+		r.g.lists, r.g.wide = map[listID]*list{}, map[uint32]listID{}
 	}
 	r.c.dropList(r.g, id)
+	if id.more > 0 {
+		if other, ok := r.g.wide[id.table]; ok {
+			r.c.dropList(r.g, other)
+		}
+		r.g.wide[id.table] = id
+	}
 	r.g.lists[id] = l
 	r.c.grow(r.g, l.size)
 }

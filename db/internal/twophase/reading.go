@@ -45,6 +45,12 @@ func (r *Reading) Here(group uint64) bool {
 	return c.here
 }
 
+// Index returns what a view of a confirmed group must have applied, or 0 if its leader has confirmed it.
+func (r *Reading) Index(group uint64) uint64 {
+	c, _ := r.find(group)
+	return c.Index
+}
+
 // IsCurrent reports whether the state of a group at an index is that of the moment of the first quorum read.
 func (r *Reading) IsCurrent(group, index uint64) bool {
 	c, _ := r.find(group)

@@ -101,6 +101,11 @@ func sessionKey(group uint64, s Session) []byte {
 	return append(groupKey(group, letterSession), s[:]...)
 }
 
+// IsOfSession reports whether a key is one that a group keeps about a session. A range that begins at one has no others.
+func IsOfSession(key []byte) bool {
+	return len(key) > 9 && key[0] == groupByte && key[9] == letterSession
+}
+
 func lowKey(group uint64, s Session) []byte { return append(sessionKey(group, s), 0) }
 
 func outcomeKey(group uint64, s Session, seq uint64) []byte {
