@@ -120,6 +120,18 @@ func TestReadsFollowWrites(t *testing.T) {
 	})
 }
 
+func TestDirtyOfAFlatValueDoesNotAllocate(t *testing.T) {
+	d := openOn(t, vfs.NewMem())
+	for _, storage := range []Storage{Disk, RAM} {
+		tb := openTable[int, int](t, d, storage.String(), Stored(storage))
+		update(t, d, func(tx *Tx) error { return tb.Put(tx, 1, 1) })
+		want(t, testing.AllocsPerRun(10_000, func() {
+			_, _, err := tb.Dirty(t.Context(), 1)
+			noError(t, err)
+		}), 0)
+	}
+}
+
 func TestShallowCloneMethodDoesNotShareRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := openOn(t, vfs.NewMem())

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
@@ -110,12 +111,10 @@ func (g *group) listed(key []byte) *Row {
 	return nil
 }
 
-// position returns where a key is in the rows of a list, or would be.
+// position returns where a key is in the rows of a list, or would be. slices.BinarySearchFunc would move the key of
+// Dirty to the heap.
 func position(rows []*Row, key []byte) int {
-	i, _ := slices.BinarySearchFunc(rows, txn.Inner(key), func(row *Row, inner []byte) int {
-		return bytes.Compare(txn.Inner(row.Key), inner)
-	})
-	return i
+	return sort.Search(len(rows), func(i int) bool { return bytes.Compare(txn.Inner(rows[i].Key), txn.Inner(key)) >= 0 })
 }
 
 // merge moves the pending writes into the rows.
