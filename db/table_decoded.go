@@ -80,7 +80,7 @@ type mayLackFields struct{ value typedPointer }
 
 // keep stores the value that this handle has decoded from a row in memory.
 func (t *untypedTable) keep(decoded *atomic.Pointer[any], v typedPointer) {
-	if t.values.metUnknown.Load() {
+	if t.values.typ != nil && t.values.metUnknown.Load() { // Banyan's own tables have neither
 		v = mayLackFields{v}
 	}
 	decoded.Store(&v)
