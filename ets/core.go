@@ -50,6 +50,7 @@ type core[K comparable, V any] struct {
 	bag       *bagHooks[V] // nil: one row per key
 	sweeping  atomic.Bool  // by the keeper's word
 	untidy    atomic.Bool  // a join was skipped because a lock was taken; the next sweep makes up for it
+	reclaimAt atomic.Int64 // on the table's clock: see reclaim
 	identity  uint64       // see getPage
 }
 

@@ -227,6 +227,19 @@ func (c *core[K, V]) sweepBlock(b *block[K, V]) (next cursor[K], out []row[K, V]
 	return next, out, true
 }
 
+// reclaimPause, times the capacity, is the least time between two sweeps of reclaim. It keeps refused writes cheap.
+const reclaimPause = 100 * time.Nanosecond
+
+// reclaim sweeps a full table, so that expired rows do not cause ErrFull. It reports whether it has.
+func (c *core[K, V]) reclaim() bool {
+	now, at := c.clock(), c.reclaimAt.Load()
+	if !c.timed.Load() || now < at || !c.reclaimAt.CompareAndSwap(at, now+c.capacity*int64(reclaimPause)) {
+		return false
+	}
+	c.sweep()
+	return true
+}
+
 // makeRoom gives up one row, whose place is held for who called. again is false if there is none to give up: others
 // hold the places of all rows, for writes that run too long to wait for.
 func (c *core[K, V]) makeRoom(k K, try int) (held, again bool) {

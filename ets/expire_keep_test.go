@@ -3,6 +3,7 @@
 package ets
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"path/filepath"
@@ -151,4 +152,19 @@ func TestSnapshotHoldsDeadlines(t *testing.T) {
 	if e, _ := snapshot.parts[0].due.get(1); e.kind != fixed {
 		t.Errorf("the snapshot has the expiry %v", e)
 	}
+}
+
+func TestExpiredRowsDoNotFillTheCap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSet[int, int](t, Cap(2))
+		_, _ = s.InsertFor(0, 0, time.Millisecond), s.Insert(1, 0)
+		if err := s.Insert(2, 0); !errors.Is(err, ErrFull) {
+			t.Errorf("got %v, want ErrFull", err)
+		}
+		elapse(time.Millisecond) // long before the next sweep
+		if err := s.Insert(2, 0); err != nil {
+			t.Error(err)
+		}
+		wantKeys(t, s, 1, 2)
+	})
 }

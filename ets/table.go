@@ -103,6 +103,8 @@ func storing[K comparable, V any](t Table[K, V], op string, k K, f func(b *block
 		again := false
 		if c.evicts {
 			held, again = c.makeRoom(k, try)
+		} else if try == 0 {
+			again = c.reclaim()
 		}
 		if !again {
 			c.stats.refused.Add(1)
