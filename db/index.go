@@ -34,6 +34,9 @@ var ErrIndexIncomplete = errors.New("the index is incomplete")
 //
 // Its queries are part of a transaction, and see its writes. They return rows in the order of their values, and rows
 // with equal values in the order of their keys. An error ends an iteration.
+//
+// A loop may write the table. Its rows and their order are those of its start. It gets the current value of each, and
+// skips those that no longer match.
 type TableIndex[K, V, I any] struct{ x *index }
 
 // Index declares a secondary index. Pass it to [NewTable] as an option:

@@ -458,7 +458,7 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 	// After this many attempts the batch has one row, and a writer keeps changing it.
 	const maxPendingAttempts = 12
 	d := databaseOf(t.db)
-	for size := indexBatch; len(keys) > 0; {
+	for size, limit := indexBatch, indexBatch; len(keys) > 0; {
 		var batch [][]byte
 		var left error
 		attempts := 0
@@ -481,6 +481,11 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 			}
 			return nil
 		})
+		if errors.Is(err, ErrTooLarge) && len(batch) > 1 { // the rows have long keys
+			limit = len(batch) / 2
+			size = limit
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -489,7 +494,7 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 		}
 		keys = keys[len(batch):]
 		if attempts == 1 {
-			size = min(size+size/4+1, indexBatch)
+			size = min(size+size/4+1, limit)
 		}
 	}
 	return nil

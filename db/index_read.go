@@ -92,13 +92,17 @@ func (t *untypedTable) queryIndex(tx *Tx, x *index, q indexQuery, yield func(ind
 		return err
 	}
 	more := true
+	var failed error
 	yieldBefore := func(entry []byte) {
 		for ; more && len(rest) > 0 && (entry == nil || before(rest[0].entry, entry, q.backward)); rest = rest[1:] {
-			more = tx.hasDeleted(rest[0].key) || yield(rest[0].indexedRow)
+			r := rest[0].indexedRow
+			if _, written := tx.ownWrite(r.key); written { // perhaps during the iteration
+				r, _, failed = t.matchingRow(tx, x, q, r.key)
+			}
+			more = failed == nil && (r.key == nil || yield(r))
 		}
 	}
 	if stored != nil {
-		var failed error
 		keys := t.keysOf(stored)
 		visit := func(entry, key []byte) bool {
 			position := entry
@@ -109,7 +113,7 @@ func (t *untypedTable) queryIndex(tx *Tx, x *index, q indexQuery, yield func(ind
 				return false
 			}
 			var r indexedRow
-			if r, failed = t.rowOf(tx, x, keys, entry, key, q.counting); r.key != nil {
+			if r, failed = t.rowOf(tx, x, keys, entry, key, q); r.key != nil {
 				more = yield(r)
 			}
 			return more && failed == nil
@@ -119,7 +123,7 @@ func (t *untypedTable) queryIndex(tx *Tx, x *index, q indexQuery, yield func(ind
 		}
 	}
 	yieldBefore(nil)
-	return nil
+	return failed
 }
 
 // eachEntry yields the entries in the ranges of a query, with the stored keys of their rows.
@@ -176,10 +180,10 @@ func (t *untypedTable) openAnyGroup(tx *Tx, x *index, values valueSpan, known *r
 	return t.openIndex(tx, x, values)
 }
 
-// rowOf reads the row of an entry. The result is zero if that is no longer listed there.
-func (t *untypedTable) rowOf(tx *Tx, x *index, keys indexKeys, entry, key []byte, counting bool) (indexedRow, error) {
+// rowOf reads the row of an entry. The result is zero if that no longer matches the query.
+func (t *untypedTable) rowOf(tx *Tx, x *index, keys indexKeys, entry, key []byte, q indexQuery) (indexedRow, error) {
 	// A group in memory can lose its rows while that of their entries keeps those.
-	if counting && (t.storage != RAM || t.part == "") {
+	if q.counting && (t.storage != RAM || t.part == "") {
 		return indexedRow{key: key}, nil
 	}
 	r, err := t.readIndexed(tx, key)
@@ -195,11 +199,15 @@ func (t *untypedTable) rowOf(tx *Tx, x *index, keys indexKeys, entry, key []byte
 			return r, nil
 		}
 	}
+	if _, written := tx.ownWrite(key); written { // during the iteration
+		r, _, err = t.matchingRow(tx, x, q, key)
+		return r, err
+	}
 	m, err := tx.use(&t.tableRef, tx.layout().GroupOf(key))
 	if m.emptied {
 		t.upkeep.start(t)
 	}
-	if _, written := tx.ownWrite(key); err != nil || m.emptied || written { // the latter during the iteration
+	if err != nil || m.emptied {
 		return indexedRow{}, err
 	}
 	// This is also what a transaction sees that has read its groups at different moments. That one runs again.
@@ -218,9 +226,20 @@ func (tx *Tx) ownWrite(key []byte) (w txn.Write, ok bool) {
 	return w, ok
 }
 
-func (tx *Tx) hasDeleted(key []byte) bool {
-	w, _ := tx.ownWrite(key)
-	return w.Delete
+// matchingRow reads a row and returns it with its indexed value, or zero unless it exists and matches the query.
+func (t *untypedTable) matchingRow(tx *Tx, x *index, q indexQuery, key []byte) (indexedRow, indexValue, error) {
+	r, err := t.readIndexed(tx, key)
+	if err != nil || r.v == nil {
+		return indexedRow{}, indexValue{}, err
+	}
+	value, err := x.valueOf(r.k, r.v)
+	if err != nil && !q.lenient {
+		return indexedRow{}, indexValue{}, t.rowError(key, err)
+	}
+	if err != nil || !q.values.has(value) {
+		return indexedRow{}, indexValue{}, nil
+	}
+	return r, value, nil
 }
 
 func (t *untypedTable) readIndexed(tx *Tx, key []byte) (r indexedRow, err error) {
@@ -250,18 +269,11 @@ func (t *untypedTable) unindexedRows(tx *Tx, x *index, stored *storedIndex, q in
 	}
 	var rows []unindexedRow
 	for _, key := range candidates {
-		r, err := t.readIndexed(tx, key)
+		r, value, err := t.matchingRow(tx, x, q, key)
 		if err != nil {
 			return nil, err
 		}
-		if r.v == nil {
-			continue
-		}
-		value, err := x.valueOf(r.k, r.v)
-		if err != nil && !q.lenient {
-			return nil, t.rowError(key, err)
-		}
-		if err == nil && q.values.has(value) {
+		if r.key != nil {
 			rows = append(rows, unindexedRow{r, keys.entry(value, key)})
 		}
 	}

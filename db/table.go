@@ -148,6 +148,8 @@ func WithinPartition[K any](from, to K) Range[K] {
 
 // All goes through a range by rising keys. The transaction conflicts with whatever changes, comes or goes in the part that was
 // gone through. An error ends it.
+//
+// The loop may write the table. It then gets the current value of each row, and no row that it has deleted or added.
 func (t *Table[K, V]) All(tx *Tx, r Range[K]) iter.Seq2[Row[K, V], error] {
 	return t.rows(tx, r, false)
 }

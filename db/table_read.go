@@ -4,6 +4,7 @@ package db
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -39,7 +40,7 @@ func (b bounds) only(key []byte) bounds {
 	return b
 }
 
-// scan yields the rows within bounds.
+// scan yields the rows that are within bounds when it begins, each as the transaction sees it when its turn comes.
 func (t *untypedTable) scan(tx *Tx, b bounds, backward bool, yield func(row) bool) error {
 	if tx.narrow {
 		b.slot = b.from
@@ -74,5 +75,18 @@ func (t *untypedTable) scan(tx *Tx, b bounds, backward bool, yield func(row) boo
 			return nil
 		}
 	}
-	return tx.eachRow(ranges, backward, yield)
+	if tx.readOnly {
+		return tx.eachRow(ranges, backward, yield)
+	}
+	var failed error
+	err := tx.eachRow(ranges, backward, func(r row) bool {
+		if _, written := tx.ownWrite(r.key); !written {
+			return yield(r)
+		}
+		// eachRow has the writes from before the iteration, and yield may have made more.
+		current, exists, err := tx.getRow(r.key)
+		failed = err
+		return err == nil && (!exists || yield(current))
+	})
+	return cmp.Or(failed, err)
 }

@@ -42,8 +42,8 @@ var tableMutations = []mutation{
 		}
 		return tx.writeAll(writes)`)},
 	{62, "check-ignores-rows-without-entries", tableHistories, change("db/index_read.go",
-		`if err == nil && q.values.has(value) {`,
-		`if err == nil && q.values.has(value) && !(BUG && q.lenient) {`)},
+		`if err != nil || !q.values.has(value) {`,
+		`if err != nil || !q.values.has(value) || BUG && q.lenient {`)},
 	{63, "journal-omits-deletions", tableHistories, change("db/table_journal.go",
 		`js.add(j, key)`,
 		`if !BUG || kind == pebble.InternalKeyKindSet {
