@@ -57,12 +57,30 @@ func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Ro
 	if err := to.core.describeValues(ctx, d, &want); err != nil {
 		return err
 	}
+	var old tableRef
+	var done bool
+	inspect := func(tx *Tx) (err error) {
+		old, done, err = tx.inspectSource(name, &from.core, want, dropped)
+		old.system = true // it is about to lose its marks, or has lost them
+		return err
+	}
+	if err := d.view(ctx, inspect); done || err != nil {
+		return err
+	}
+	from.core.bind(old)
+	if err := from.core.checkSource(ctx, d); err != nil { // the table stays in use
+		return err
+	}
 	for wait := patience; ; wait *= 2 {
-		old, done, err := d.closeTable(ctx, name, &from.core, want, dropped)
+		err := d.update(ctx, func(tx *Tx) error {
+			if err := inspect(tx); done || err != nil {
+				return err
+			}
+			return tx.unmark(old) // no transaction that uses the table commits any more
+		})
 		if done || err != nil {
 			return err
 		}
-		old.system = true // it has no marks any more
 		unconverted := func(tx *Tx) error { _, err := tx.current(old); return err }
 		staged, err := d.stage(ctx, name, want, unconverted)
 		if err == nil {
@@ -111,6 +129,11 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 		if err != nil {
 			return err
 		}
+		if values := &from.core.values; values.typ != nil && values.metUnknown.Swap(false) { // written since the check
+			if err := from.core.checkSource(ctx, databaseOf(d)); err != nil {
+				return err
+			}
+		}
 		more := len(rows) > page
 		if more {
 			next.From = &rows[page].Key
@@ -141,36 +164,28 @@ func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[
 	})
 }
 
-// closeTable takes a table's marks away, so that no transaction that uses it commits any more. It is done if the table
-// is as it is wanted.
-func (d *database) closeTable(ctx context.Context, name string, from *untypedTable, want definition, dropped []string) (ref tableRef, done bool, err error) {
+// inspectSource reads the definition of a table, and prepares from to read it. done says that it is already as wanted.
+func (tx *Tx) inspectSource(name string, from *untypedTable, want definition, dropped []string) (ref tableRef, done bool, err error) {
+	b, ok, err := tx.get(definitionKey(name))
+	if err == nil && !ok {
+		err = ErrNoTable
+	}
+	if err != nil {
+		return ref, false, err
+	}
+	have, err := decodeDefinition(b)
+	if err != nil {
+		return ref, false, err
+	}
+	ref = have.ref(name)
+	if have.fits(want) == nil {
+		return ref, true, nil
+	}
 	key := from.key
-	err = d.update(ctx, func(tx *Tx) error {
-		b, ok, err := tx.get(definitionKey(name))
-		if err == nil && !ok {
-			err = ErrNoTable
-		}
-		if err != nil {
-			return err
-		}
-		have, err := decodeDefinition(b)
-		if err != nil {
-			return err
-		}
-		ref = have.ref(name)
-		done = have.fits(want) == nil
-		if done {
-			return nil
-		}
-		if have.Key != key.sig || have.Fields != "" && moved(strings.Trim(have.Fields, "{}"), strings.Trim(key.names, "{}")) {
-			return fmt.Errorf("%w: its keys are %s %s, and are to be read as %s %s", ErrType, have.Key, have.Fields, key.sig, key.names)
-		}
-		if err := from.admitSource(have, dropped); err != nil {
-			return err
-		}
-		return tx.unmark(ref)
-	})
-	return ref, done, err
+	if have.Key != key.sig || have.Fields != "" && moved(strings.Trim(have.Fields, "{}"), strings.Trim(key.names, "{}")) {
+		return ref, false, fmt.Errorf("%w: its keys are %s %s, and are to be read as %s %s", ErrType, have.Key, have.Fields, key.sig, key.names)
+	}
+	return ref, false, from.admitSource(have, dropped)
 }
 
 // orderOf are the names of a value's fields if its encoded form tells them by their order: if it is a tuple.

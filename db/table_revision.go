@@ -28,6 +28,8 @@ type revised struct {
 	Indexes  []storedIndex
 	// Recovered says that groups have been recovered since this revision was made. It is set without a new one.
 	Recovered bool `etf:",omitempty"`
+	// OlderRows says that the table was in use before it had schemas, so a row may have fields that none of them shows.
+	OlderRows bool `etf:",omitempty"`
 }
 
 func (r *revised) isZero() bool { return r.Revision == 0 && len(r.Schemas) == 0 && len(r.Indexes) == 0 }
@@ -50,7 +52,7 @@ func decodeRevised(encoded string) (r revised, err error) {
 // unrevised is for tables that the database fills itself, which nobody can revise.
 var unrevised = new(revised)
 
-// revisedFor is use for a write. If the transaction commits, the result was current at that moment.
+// revisedFor is use, and returns the table's revision. If the transaction commits, the result was current at that moment.
 func (t *untypedTable) revisedFor(tx *Tx, key []byte) (*revised, error) {
 	m, err := tx.use(&t.tableRef, tx.layout().GroupOf(key))
 	if err != nil {
@@ -92,6 +94,7 @@ func (t *untypedTable) learnRevised(r *revised) *revised {
 			return known
 		}
 		if t.newest.CompareAndSwap(known, r) {
+			databaseOf(t.db).marks.forget() // each remembered one of this table would cost a transaction an attempt
 			return r
 		}
 	}

@@ -143,8 +143,9 @@ func (t *untypedTable) setSlot(key, partition []byte) {
 
 func (t *untypedTable) groupOf(key []byte) uint64 { return databaseOf(t.db).layout.get().GroupOf(key) }
 
-// use records that a transaction uses the table in the group of a key.
+// use records that a transaction uses the table in the group of a key. A reader learns the revision too: the
+// rows may have a schema that it needs in order to decode them.
 func (t *untypedTable) use(tx *Tx, key []byte) error {
-	_, err := tx.use(&t.tableRef, tx.layout().GroupOf(key))
+	_, err := t.revisedFor(tx, key)
 	return err
 }

@@ -44,11 +44,9 @@ func (t *untypedTable) encodeExactly(tx *Tx, r *revised, key []byte, v typedValu
 	if data, ok := v.([]byte); t.values.integer || ok && len(data) > 0 && t.valueType.Kind() == reflect.Slice {
 		return t.encodeTerm(rows, v, nil)
 	}
-	var old []byte
-	if len(rows.Unknown()) > 0 || t.values.metUnknown.Load() {
-		if old, _, err = tx.get(key); err != nil {
-			return nil, err
-		}
+	old, err := t.replacedRow(tx, r, rows, key)
+	if err != nil {
+		return nil, err
 	}
 	// A row in the new form shows that the database has been upgraded, before this node may have noticed.
 	if databaseOf(tx.db).version() < txn.VersionTables && (old == nil || codec.IsTerm(old)) {
@@ -62,6 +60,38 @@ func (t *untypedTable) encodeExactly(tx *Tx, r *revised, key []byte, v typedValu
 		return term, nil
 	}
 	return nil, sizeError(err)
+}
+
+// replacedRow returns the row that a write replaces, if that may have unknown fields, and otherwise nil.
+func (t *untypedTable) replacedRow(tx *Tx, r *revised, rows *codec.Rows, key []byte) ([]byte, error) {
+	if len(rows.Unknown()) == 0 && !t.values.metUnknown.Load() {
+		if !r.OlderRows || !rows.HasStructs() {
+			return nil, nil
+		}
+		if err := t.inspectOlderRow(tx, key); err != nil || !t.values.metUnknown.Load() {
+			return nil, err
+		}
+	}
+	old, _, err := tx.get(key)
+	return old, err
+}
+
+// inspectOlderRow decodes a row, which sets metUnknown if it has unknown fields. The read is no condition of the commit,
+// so blind writes do not conflict: a build that records its schema cannot add a field without a revision.
+func (t *untypedTable) inspectOlderRow(tx *Tx, key []byte) error {
+	p, err := tx.part(tx.layout().GroupOf(key))
+	if err != nil {
+		return err
+	}
+	if _, read := p.reads[string(key)]; read { // and decoded
+		return nil
+	}
+	old, exists, err := tx.get(key)
+	delete(p.reads, string(key))
+	if err == nil && exists {
+		_, _ = t.decodeValue(old) // a row that cannot be read may be replaced
+	}
+	return err
 }
 
 // sizeError gives an error of package codec the sentinel of this one.
@@ -170,8 +200,16 @@ func (t *untypedTable) decodeInto(value []byte, v typedPointer) error {
 	if unknown {
 		t.values.metUnknown.Store(true)
 	}
+	if err != nil && codec.IsTerm(value) {
+		return unreadableTerm{err}
+	}
 	return err
 }
+
+// unreadableTerm is the error of a row that may be a tuple of a schema that the handle has yet to learn.
+type unreadableTerm struct{ error }
+
+func (e unreadableTerm) Unwrap() error { return e.error }
 
 // decodeOwn reads a row of a table that has no schemas. See putTokens for the one that is not a term.
 func decodeOwn(value []byte, v typedPointer) error {

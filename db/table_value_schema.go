@@ -7,6 +7,7 @@ package db
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,8 +42,8 @@ type tableValues struct {
 	integer bool
 
 	current atomic.Pointer[revisedRows]
-	// metUnknown says that a row had a field that the type lacks. Schemas do not show those of a struct in an any.
-	// The open handles of a table share it, because they share decoded rows.
+	// metUnknown says that a row had a field that the type lacks. Schemas do not show those of a struct in an any,
+	// or of a row that predates them. The open handles of a table share it, because they share decoded rows.
 	metUnknown *atomic.Bool
 }
 
@@ -154,6 +155,7 @@ func (t *untypedTable) admitValues(ctx context.Context, own []byte) error {
 		if err := rows.Check(); err != nil {
 			return t.misfit(err)
 		}
+		def.OlderRows = def.OlderRows || len(def.Schemas) == 0
 		def.Schemas = append(def.Schemas, own)
 		if len(def.Schemas) > maxSchemas {
 			def.Schemas = slices.Delete(def.Schemas, 1, 2)
@@ -229,12 +231,51 @@ func (t *untypedTable) admitSource(def definition, dropped []string) error {
 	if !hasSchema(def.Schemas, t.values.typ.Schema().Marshal()) {
 		err = rows.Check()
 	}
-	for _, path := range rows.Unknown() {
-		err = errors.Join(err, fmt.Errorf("field %s would be lost: add it to the type, or declare db.DropFields(%[1]q)", path))
-	}
-	if err != nil {
+	if err = errors.Join(err, errLost(rows.Unknown())); err != nil {
 		return t.misfit(err)
 	}
 	t.values.current.Store(&revisedRows{def.Revision, rows})
 	return nil
+}
+
+// errLost returns nil without paths.
+func errLost(paths []string) (err error) {
+	for _, path := range paths {
+		err = errors.Join(err, fmt.Errorf("field %s would be lost: add it to the type, or declare db.DropFields(%[1]q)", path))
+	}
+	return err
+}
+
+// checkSource reads all rows of a table that admitSource has prepared, and returns an error for the first that does not
+// fit the value type. Schemas do not show all fields: see metUnknown.
+func (t *untypedTable) checkSource(ctx context.Context, d *database) error {
+	const pageRows = 4096
+	if t.values.typ == nil {
+		return nil
+	}
+	rows := t.values.current.Load().rows
+	for page := (bounds{}); ; {
+		var next []byte
+		var misfit error
+		err := d.view(ctx, func(tx *Tx) error {
+			next, misfit = nil, nil
+			n, size := 0, 0
+			return t.scan(tx, page, false, func(r row) bool {
+				if n == pageRows || size > sweepBytes {
+					next = r.key
+					return false
+				}
+				n, size = n+1, size+len(r.value)
+				paths, err := rows.UnknownIn(r.value)
+				if err = errors.Join(err, errLost(paths)); err != nil {
+					misfit = t.misfit(fmt.Errorf("key %s: %w", t.keyText(r.key), err))
+				}
+				return misfit == nil
+			})
+		})
+		if err = cmp.Or(err, misfit); err != nil || next == nil {
+			return err
+		}
+		page.from = next
+	}
 }

@@ -39,7 +39,8 @@ type Decoder struct {
 	// a count that exceeds the rest of the input less owed is a lie, found out before anything is allocated for it.
 	owed int
 
-	strict bool // a struct refuses keys that it does not have
+	strict  bool // a struct refuses keys that it does not have
+	skipped bool // a struct has ignored such a key
 
 	// fromGo says that a Go node has written the input: see renames.go.
 	fromGo      bool
@@ -66,7 +67,7 @@ type Decoder struct {
 func (d *Decoder) Reset(data []byte, atoms []Atom, lim Limits) {
 	d.data, d.pos, d.atoms, d.lim = data, 0, atoms, lim.withDefaults()
 	d.depth, d.keyDepth, d.elems, d.owed, d.resolve, d.markRoom = 0, 0, 0, 0, false, 0
-	d.strict, d.hints = false, nil
+	d.strict, d.skipped, d.hints = false, false, nil
 	d.fromGo, d.differences = false, nil
 	d.found.reset()
 }

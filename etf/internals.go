@@ -24,3 +24,15 @@ func (internals) Apply(d *Decoder, r *hint.Reader) { d.hints = r }
 
 // FieldKey returns the key that a field with this name has in a map, unless its tag gives one.
 func (internals) FieldKey(name string) string { return snake(name) }
+
+// Unmarshal is the function of that name, and also reports whether a struct has ignored a key that it does not have.
+func (internals) Unmarshal(data []byte, into any) (skipped bool, err error) { //lint:any as for Unmarshal
+	_, err = standAlone(data, DefaultLimits(), func(d *Decoder) error {
+		if err := d.Into(into); err != nil {
+			return err
+		}
+		skipped = d.skipped
+		return d.end()
+	}, true)
+	return skipped, err
+}

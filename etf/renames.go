@@ -94,6 +94,7 @@ func (internals) FromGo(d *Decoder, isGo bool) { d.fromGo = isGo }
 
 // skipUnknown passes over the value of a key that s does not have.
 func (d *Decoder) skipUnknown(s *keyed, key string) error {
+	d.skipped = true
 	start, isZero := d.pos, d.fromGo && d.nextIsZero()
 	if err := d.Skip(); err != nil || !d.fromGo || isZero || strings.HasPrefix(key, "__") || typereg.IsOwnMessage(s.typ) {
 		return err

@@ -12,7 +12,7 @@ import (
 	"reflect"
 	"slices"
 
-	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Rows encodes and decodes the values of one table. It never changes.
@@ -23,6 +23,7 @@ type Rows struct {
 	unknown []string // see Unknown
 	changed bool     // the history has another schema than that of typ
 	direct  bool     // package etf reads a term correctly, or not at all
+	structs bool     // see HasStructs
 }
 
 // Rows returns the codec of a table whose values have the schemas of a history, oldest first.
@@ -32,6 +33,7 @@ func (t *Type) Rows(dropped []string, history []Schema) (*Rows, error) {
 		return nil, err
 	}
 	r := &Rows{typ: t, rules: rules, history: history, direct: t.hasTerm() && !t.hasStoredNames()}
+	t.walk(func(p *plan, _ string) { r.structs = r.structs || p.class == classStruct })
 	own := t.Schema().Marshal()
 	for _, s := range history {
 		r.changed = r.changed || !bytes.Equal(s.Marshal(), own)
@@ -42,8 +44,16 @@ func (t *Type) Rows(dropped []string, history []Schema) (*Rows, error) {
 			return true
 		})
 	}
+	for p, names := range rules.dropped { // a field that no schema has is known only by its key in a term
+		for _, name := range names {
+			rules.dropped[p] = append(rules.dropped[p], etfFields.FieldKey(name))
+		}
+	}
 	return r, nil
 }
+
+// HasStructs reports whether the type is or contains a struct, which may have other fields in another build.
+func (r *Rows) HasStructs() bool { return r.structs }
 
 // compare takes note of how a struct differs in another build.
 func (r *Rows) compare(other shape, p *plan, where location) {
@@ -79,7 +89,12 @@ func IsTerm(data []byte) bool { return len(data) > 0 && data[0] == termVersion }
 func (r *Rows) Decode(data []byte, ptr any) (unknown bool, err error) {
 	v := reflect.ValueOf(ptr).Elem()
 	if r.direct && IsTerm(data) {
-		if err := etf.Unmarshal(data, ptr); err == nil || !r.changed {
+		skipped, err := etfFields.Unmarshal(data, ptr)
+		if err == nil && skipped { // it may be a dropped field
+			was, _ := r.split(data) // what cannot be split cannot be kept
+			return was.kept != nil, nil
+		}
+		if err == nil || !r.changed {
 			return false, err
 		}
 		v.SetZero() // it may be a tuple with more or fewer fields
@@ -144,6 +159,46 @@ func (r *Rows) split(data []byte) (node, error) {
 	e := encoder{lossy: true}
 	err = e.value(r.typ.plan, v)
 	return node{r.typ.plan, e.buf, k}, err
+}
+
+// UnknownIn returns the sorted paths of the fields of a row that the type neither has nor drops.
+func (r *Rows) UnknownIn(data []byte) ([]string, error) {
+	if unknown, err := r.Decode(data, reflect.New(r.typ.plan.typ).Interface()); err != nil || !unknown {
+		return nil, err
+	}
+	root, err := r.split(data)
+	if err != nil {
+		return nil, err
+	}
+	paths := root.appendUnknown(nil, "")
+	slices.Sort(paths)
+	return slices.Compact(paths), nil
+}
+
+// appendUnknown appends the paths of the unknown fields in and below n, as Type.Rules takes them.
+func (n node) appendUnknown(paths []string, prefix string) []string {
+	if n.kept == nil {
+		return paths
+	}
+	for _, e := range n.kept.fields {
+		paths = append(paths, prefix+stringOf(e.key))
+	}
+	p, _, children := n.open()
+	for i, child := range children {
+		below := prefix
+		switch p.class {
+		case classStruct:
+			below += p.fields[i].name + "."
+		case classInterface:
+			for name, t := range typereg.Stored() {
+				if t == child.plan.pointee().typ {
+					below = prefix + name + "."
+				}
+			}
+		}
+		paths = child.appendUnknown(paths, below)
+	}
+	return paths
 }
 
 // fieldOfTerm finds the field that a kept term belongs to. A build that lacks a field knows only its key in the term.
