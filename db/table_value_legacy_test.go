@@ -61,6 +61,7 @@ func TestFieldsOfRowsWithoutSchemaAreDropped(t *testing.T) {
 func TestPutOverRowWithoutSchemaDoesNotConflict(t *testing.T) {
 	d := legacyAccounts(t, true)
 	tb := build[accountExtended](t, d, "maps")
+	wantRow(t, tb, accountExtended{1, 2, 3}) // the group has applied the revision after this
 	attempts := 0
 	update(t, d, func(tx *Tx) error {
 		err := tb.Put(tx, 1, accountExtended{4, 5, 6})
