@@ -12,7 +12,7 @@ package db
 // is right whoever has written the table. ADR 085 has the reasons.
 //
 // index_key.go has the keys, index_stored.go the definitions, index_write.go and index_read.go the transactions,
-// index_build.go what NewTable does, and index_upkeep.go the work in the background.
+// index_build.go what NewTable does, and index_upkeep.go and index_check.go the work in the background.
 
 import (
 	"errors"

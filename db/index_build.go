@@ -37,6 +37,8 @@ const (
 // errIndexReplaced: another node has removed the stored index during a build, or completed it with its function.
 var errIndexReplaced = fmt.Errorf("%w: an index was replaced while it was being built", ErrConflict)
 
+var errGroupSplit = fmt.Errorf("%w: a group has split", errViewOver)
+
 // indexWork is a declared index, and the stored one that it is being added to.
 type indexWork struct {
 	*index
@@ -47,7 +49,7 @@ type indexWork struct {
 // openIndexes makes the declared indexes usable.
 func (t *untypedTable) openIndexes(ctx context.Context, declared []*index) error {
 	t.indexes = declared
-	t.upkeep.due.Store(time.Now().Add(upkeepEvery).Unix())
+	t.upkeep.regular = time.Now()
 	err := t.prepareIndexes(ctx)
 	for _, x := range t.indexes {
 		if err == nil {
@@ -84,7 +86,7 @@ func (t *untypedTable) prepareIndexes(ctx context.Context) error {
 		return err
 	})
 	if t.canQuery() && errors.Is(err, ErrNoQuorum) { // a node must start while one of the table's groups is unavailable
-		t.upkeep.due.Store(0)
+		t.upkeep.regular = time.Time{}
 		return nil
 	}
 	return err
@@ -96,7 +98,7 @@ type occasion uint8
 const (
 	atOpen    occasion = iota // the functions take the lead, and a new index is refused if a row stays pending
 	atRound                   // only indexes that are not usable
-	atBacklog                 // the functions take the lead, because pending rows pile up
+	atBacklog                 // the functions take the lead, because no leader checks their rows
 )
 
 const remedyIndexVersion = `indexes of large tables need database version 4: update all nodes, and run "banyan db upgrade"`
@@ -214,6 +216,10 @@ func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []in
 				s.admit(x)
 				changed = true
 			}
+			if s.Complete != 0 && needsSweep(s, x, at) && string(s.Contender) != x.function() {
+				s.Leader, s.Contender = nil, []byte(x.function())
+				changed = true
+			}
 		}
 		if !changed {
 			return nil
@@ -229,12 +235,18 @@ func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []in
 		if s == nil {
 			return nil, 0, errIndexReplaced
 		}
-		takesLead := at != atRound && !s.isLedBy(x)
-		if takesLead || def.usable(x) == nil {
+		if needsSweep(s, x, at) {
 			work = append(work, indexWork{x, *s, t.keysOf(s)})
 		}
 	}
 	return work, def.Revision, nil
+}
+
+func needsSweep(s *storedIndex, x *index, at occasion) bool {
+	if s.Complete == 0 || !s.admits(x) {
+		return true
+	}
+	return at != atRound && !s.isLedBy(x)
 }
 
 // addIndex appends an index to def. At the limit, it removes the oldest one that t does not declare.
@@ -266,11 +278,15 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 			}
 			switch {
 			case s.Complete == 0: // other builders have not compared all rows
-				s.Complete, s.Functions = def.Revision+1, nil
+				s.Complete, s.Functions, s.Contender = def.Revision+1, nil, []byte(w.function())
 			case w.stored.Complete == 0 && !s.admits(w.index):
 				return errIndexReplaced
 			}
-			if !s.isLedBy(w.index) {
+			leads := string(s.Contender) == w.function()
+			if leads {
+				s.Leader, s.Contender = s.Contender, nil
+			}
+			if leads || !s.admits(w.index) {
 				s.admit(w.index)
 				changed = true
 			}
@@ -314,13 +330,13 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 			var page sweepPage
 			err := t.buildStep(ctx, d.peek, func(tx *Tx) (err error) {
 				if tx.layout() != layout {
-					return fmt.Errorf("%w: a group has split", errViewOver)
+					return errGroupSplit
 				}
 				page, err = t.readSweepPage(tx, work, revision, rest)
 				return err
 			})
 			for i := 0; i < len(work) && err == nil; i++ {
-				err = t.indexRows(ctx, work[i], page.unrecorded[i], false, nil)
+				err = t.indexRows(ctx, work[i], page.unrecorded[i], sweptRows, nil)
 			}
 			if err != nil {
 				return err
@@ -436,7 +452,7 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 			})
 		})
 		if err == nil {
-			err = t.indexRows(ctx, w, keys, true, &first)
+			err = t.indexRows(ctx, w, keys, pendingRows, &first)
 		}
 		switch {
 		case err != nil:
@@ -452,9 +468,17 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	}
 }
 
-// indexRows gives entries to the rows that are pending, or else to those that a sweep has found. It sets an empty *problem,
-// if that is not nil, to why a row has been left pending.
-func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, pending bool, problem *error) error {
+// rowSource is how rows have been found that may need an entry.
+type rowSource uint8
+
+const (
+	sweptRows rowSource = iota
+	pendingRows
+	uncheckedRows
+)
+
+// indexRows gives rows their entries. It sets an empty *problem, if that is not nil, to the first problem of a row.
+func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, from rowSource, problem *error) error {
 	// After this many attempts the batch has one row, and a writer keeps changing it.
 	const maxPendingAttempts = 12
 	d := databaseOf(t.db)
@@ -467,11 +491,11 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 				size = max(size/2, 1)
 			}
 			batch, left = keys[:min(size, len(keys))], nil
-			if pending && attempts > maxPendingAttempts {
+			if from != sweptRows && attempts > maxPendingAttempts {
 				return nil
 			}
 			for _, key := range batch {
-				why, err := t.indexRow(tx, w, key, pending)
+				why, err := t.indexRow(tx, w, key, from)
 				if err != nil {
 					return err
 				}
@@ -500,20 +524,29 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 	return nil
 }
 
-// indexRow returns why the row is left pending, if it is.
-func (t *untypedTable) indexRow(tx *Tx, w indexWork, key []byte, pending bool) (why, err error) {
+// indexRow returns why the row is left pending, or why its entry was wrong.
+func (t *untypedTable) indexRow(tx *Tx, w indexWork, key []byte, from rowSource) (why, err error) {
 	r, err := t.revisedFor(tx, key)
 	if err != nil {
 		return nil, err
 	}
-	if s := r.stored(w.index); s == nil || s.ID != w.stored.ID || !s.admits(w.index) {
+	s := r.stored(w.index)
+	if s == nil || s.ID != w.stored.ID || !s.admits(w.index) {
 		return nil, errIndexReplaced
 	}
+	if from == uncheckedRows {
+		if !s.isLedBy(w.index) {
+			return nil, nil
+		}
+		if err := tx.write(txn.Write{Key: w.keys.unchecked(key), Delete: true}); err != nil {
+			return nil, err
+		}
+	}
 	recorded, _, err := tx.get(w.keys.record(key))
-	if err != nil || isPending(recorded) != pending { // a writer has been faster
+	if err != nil || isPending(recorded) != (from == pendingRows) { // a writer has been faster
 		return nil, err
 	}
-	if !pending && recorded != nil && w.stored.Complete == 0 { // likewise
+	if from == sweptRows && recorded != nil && w.stored.Complete == 0 { // likewise
 		return nil, nil
 	}
 	row, err := t.readIndexed(tx, key)
@@ -533,10 +566,14 @@ func (t *untypedTable) indexRow(tx *Tx, w indexWork, key []byte, pending bool) (
 			why = t.errDuplicate(w.index, owner, key)
 		}
 	}
-	if why != nil && pending { // its time shows other builds that the index is still declared
+	if from == uncheckedRows && !bytes.Equal(entry, recorded) {
+		why = fmt.Errorf("the function of index %q differs between two builds, as the row with the key %s shows: "+
+			"give the index a new name in the build that has changed it", w.name, t.keyText(key))
+	}
+	if why != nil && from == pendingRows { // its time shows other builds that the index is still declared
 		return why, tx.write(w.keys.pendingWrite(key))
 	}
-	writes, err := w.keys.appendMove(tx, nil, key, entry)
+	writes, err := w.keys.appendMove(tx, w.keys.appendUnchecked(nil, s, w.index, key), key, entry)
 	if err != nil {
 		return nil, err
 	}

@@ -25,6 +25,8 @@ const (
 	// letterRecord is followed by the row's key without its prefix, in the row's slot. Its value is the stored key of
 	// the row's entry or pending entry.
 	letterRecord = 'r'
+	// letterUnchecked is followed by the same, in the same slot. Its value is the time.
+	letterUnchecked = 'u'
 )
 
 // entrySlots is the number of slots that share the entries of a partitioned table, by the first column of the value. A
@@ -195,6 +197,10 @@ func (k indexKeys) entry(v indexValue, row []byte) []byte {
 
 func (k indexKeys) record(row []byte) []byte {
 	return k.key(binary.BigEndian.Uint16(row[1:]), letterRecord, row[txn.PrefixLen:], nil)
+}
+
+func (k indexKeys) unchecked(row []byte) []byte {
+	return k.key(binary.BigEndian.Uint16(row[1:]), letterUnchecked, row[txn.PrefixLen:], nil)
 }
 
 // pending returns the key of a row's pending entry, or with nil the prefix of all. The indexes of a partitioned table

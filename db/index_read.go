@@ -72,8 +72,8 @@ func (x *index) find(tx *Tx, value valueSpan) (indexedRow, error) {
 }
 
 func (t *untypedTable) errDuplicate(x *index, a, b []byte) error {
-	return fmt.Errorf("%w in unique index %q: the rows with the keys %s and %s have the same value: change or delete one",
-		ErrExists, x.name, t.keyText(a), t.keyText(b))
+	return errorAs(ErrExists, "duplicate in unique index %q: the rows with the keys %s and %s have the same value: "+
+		"change or delete one", x.name, t.keyText(a), t.keyText(b))
 }
 
 // queryIndex merges the entries of an index with the rows that have none: the pending ones, or all while the index is
@@ -215,8 +215,8 @@ func (t *untypedTable) rowOf(tx *Tx, x *index, keys indexKeys, entry, key []byte
 }
 
 func (x *index) errChanged() error {
-	return fmt.Errorf("%w: the function of index %q returns another value than when the row was written: make it depend "+
-		"only on the row, and give the index a new name if the function has changed", ErrType, x.name)
+	return errorAs(ErrType, "the function of index %q returns another value than when the row was written: make it "+
+		"depend only on the row, and give the index a new name if the function has changed", x.name)
 }
 
 func (tx *Tx) ownWrite(key []byte) (w txn.Write, ok bool) {

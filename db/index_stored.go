@@ -21,9 +21,12 @@ type storedIndex struct {
 	ID uint32
 	// Complete is the revision from which each row has been indexed or is pending. It is 0 until then.
 	Complete uint64
-	// Functions has the ids of those that may write entries. A handle with another one writes pending entries. The
-	// last one leads: it has compared the rows most recently, and only it indexes the pending ones.
+	// Functions has the ids of those that may write entries, oldest first. A handle with another one writes pending
+	// entries.
 	Functions [][]byte
+	// Leader is the function that has compared all rows, and checks what the others write: see index_check.go. It is
+	// empty while Contender compares the rows in order to become it.
+	Leader, Contender []byte
 }
 
 const (
@@ -41,11 +44,9 @@ func (s *storedIndex) admits(x *index) bool {
 	return s.is(x) && slices.ContainsFunc(s.Functions, func(id []byte) bool { return string(id) == x.function() })
 }
 
-func (s *storedIndex) isLedBy(x *index) bool {
-	return s.admits(x) && string(s.Functions[len(s.Functions)-1]) == x.function()
-}
+func (s *storedIndex) isLedBy(x *index) bool { return s.is(x) && string(s.Leader) == x.function() }
 
-// admit lets the function of x write entries, and lead.
+// admit lets the function of x write entries.
 func (s *storedIndex) admit(x *index) {
 	s.Functions = slices.DeleteFunc(s.Functions, func(id []byte) bool { return string(id) == x.function() })
 	s.Functions = append(s.Functions, []byte(x.function()))

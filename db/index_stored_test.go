@@ -13,6 +13,7 @@ import (
 
 func TestStoredIndex(t *testing.T) {
 	stored := storedIndex{Name: "due", Type: "{string time}", Unique: true, ID: 1025, Complete: 2, Functions: [][]byte{{1, 2}}}
+	stored.Leader, stored.Contender = []byte{1, 2}, []byte{3}
 	def := definition{ID: 1024, Copies: 3, Key: "int", Value: "main.Order", Part: "key"}
 	def.revised = revised{Revision: 3, Indexes: []storedIndex{stored}}
 	if back, err := decodeDefinition(samples.Check(t, "definition with an index", def.encode())); err != nil || !reflect.DeepEqual(back, def) {
@@ -35,5 +36,6 @@ func TestStoredIndex(t *testing.T) {
 	keys.unique = false
 	samples.Check(t, "key of an index entry", keys.entry(value, row))
 	samples.Check(t, "key of an index record", keys.record(row))
+	samples.Check(t, "key of an unchecked row", keys.unchecked(row))
 	samples.Check(t, "key of a pending index entry", keys.pending(row))
 }

@@ -4,7 +4,6 @@ package db
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"sync"
@@ -31,9 +30,10 @@ const (
 // idle table costs nothing. A round builds the declared indexes that are not usable, indexes their pending rows, and
 // removes the stored indexes that nobody declares.
 type indexUpkeep struct {
-	due atomic.Int64 // the time of the next regular round, in seconds since 1970
+	due atomic.Int64 // when to ask isRoundDue again, in seconds since 1970
 
 	mu       sync.Mutex
+	regular  time.Time         // when the last regular round was asked for
 	running  bool              // a goroutine runs a round, or pauses after one
 	wanted   *banyan.Latch     // opens after the next round; nil if none is wanted
 	failure  error             // of the last round
@@ -41,15 +41,23 @@ type indexUpkeep struct {
 }
 
 func (u *indexUpkeep) startIfDue(t *untypedTable) {
-	now := time.Now()
-	next := now.Add(upkeepEvery).Unix()
-	due := u.due.Load()
-	if now.Unix() < due && due <= next { // a later one is from before the clock was set back
+	now, due := time.Now(), u.due.Load()
+	if now.Unix() < due && due <= now.Add(upkeepEvery).Unix() { // a later one is from before the clock was set back
 		return
 	}
-	if u.due.CompareAndSwap(due, next) {
+	if u.due.CompareAndSwap(due, now.Add(checkEvery).Unix()) && u.isRoundDue(t, now) {
 		u.start(t)
 	}
+}
+
+func (u *indexUpkeep) isRoundDue(t *untypedTable, now time.Time) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !t.mayHaveUnchecked() && u.failure == nil && now.Sub(u.regular).Abs() < upkeepEvery {
+		return false
+	}
+	u.regular = now
+	return true
 }
 
 // start asks for a round that begins after the call, and returns a latch that opens when it has ended. The result is
@@ -153,40 +161,45 @@ func (t *untypedTable) keepIndexes(ctx context.Context, at occasion) error {
 	for i := range r.Indexes {
 		s := &r.Indexes[i]
 		x := t.functionFor(s)
-		if x != nil && s.isLedBy(x) {
-			if err := t.indexPending(ctx, indexWork{x, *s, t.keysOf(s)}, false); err != nil {
+		if x == nil {
+			if err := t.dropIfAbandoned(ctx, s); err != nil {
 				return err
 			}
 			continue
 		}
-		if at != atRound {
+		w := indexWork{x, *s, t.keysOf(s)}
+		if err := t.indexPending(ctx, w, false); err != nil {
+			return err
+		}
+		if !t.mayHaveUnchecked() {
 			continue
 		}
-		pending, oldest, err := t.firstPending(ctx, s)
-		switch {
+		switch leaderless, err := t.checkRows(ctx, w); {
 		case err != nil:
-		case x != nil && pending == indexBatch: // the build that leads may have gone
-			return t.keepIndexes(ctx, atBacklog)
-		case x == nil && oldest > abandonedAfter:
-			databaseOf(t.db).logger().Info("index is removed: no node has declared it for a day", "table", t.name, "index", s.Name)
-			err = t.dropIndexes(ctx, func(other storedIndex) bool { return other.ID == s.ID })
-		}
-		if err != nil {
 			return err
+		case leaderless && at == atRound:
+			return t.keepIndexes(ctx, atBacklog)
 		}
 	}
 	return nil
 }
 
-// firstPending counts up to indexBatch pending rows, and returns the age of the oldest.
-func (t *untypedTable) firstPending(ctx context.Context, s *storedIndex) (n int, oldest time.Duration, err error) {
-	err = databaseOf(t.db).view(ctx, func(tx *Tx) error {
-		n, oldest = 0, 0
-		return t.keysOf(s).eachPending(tx, nil, func(_, since []byte) bool {
-			oldest = max(oldest, time.Since(time.Unix(int64(binary.BigEndian.Uint64(since)), 0)))
-			n++
-			return n < indexBatch
+// dropIfAbandoned removes an index of which one of the first pending rows is old.
+func (t *untypedTable) dropIfAbandoned(ctx context.Context, s *storedIndex) error {
+	d := databaseOf(t.db)
+	var abandoned bool
+	err := d.view(ctx, func(tx *Tx) error {
+		abandoned = false
+		seen := 0
+		return t.keysOf(s).eachPending(tx, nil, func(_, stamp []byte) bool {
+			abandoned = ageOf(stamp) > abandonedAfter
+			seen++
+			return !abandoned && seen < indexBatch
 		})
 	})
-	return n, oldest, err
+	if err != nil || !abandoned {
+		return err
+	}
+	d.logger().Info("index is removed: no node has declared it for a day", "table", t.name, "index", s.Name)
+	return t.dropIndexes(ctx, func(other storedIndex) bool { return other.ID == s.ID })
 }

@@ -36,41 +36,18 @@ func (t *untypedTable) writeIndexed(tx *Tx, r *revised, w txn.Write, v typedValu
 		s := &r.Indexes[i]
 		keys := t.keysOf(s)
 		var entry []byte
-		if !w.Delete {
-			if entry, err = t.entryFor(tx, s, w.Key, values); err != nil {
-				return err
-			}
+		if x := t.functionFor(s); x != nil {
+			entry = keys.entry(values[x], w.Key)
+			writes = keys.appendUnchecked(writes, s, x, w.Key)
+		} else if !w.Delete {
+			entry = keys.pending(w.Key)
 		}
-		if writes, err = keys.appendMove(tx, writes, w.Key, entry); err != nil {
+		writes, err = keys.appendMove(tx, writes, w.Key, entry)
+		if err != nil {
 			return err
 		}
 	}
 	return tx.writeAll(writes)
-}
-
-// entryFor returns the entry that a row is to get, or nil. Two functions that agreed on all rows may still differ on
-// new ones. So a function that does not lead leaves a row pending if it disagrees with the row's present entry.
-func (t *untypedTable) entryFor(tx *Tx, s *storedIndex, key []byte, values map[*index]indexValue) ([]byte, error) {
-	keys, x := t.keysOf(s), t.functionFor(s)
-	if x == nil {
-		return keys.pending(key), nil
-	}
-	entry := keys.entry(values[x], key)
-	if s.Complete == 0 || s.isLedBy(x) {
-		return entry, nil
-	}
-	recorded, _, err := tx.get(keys.record(key))
-	if err != nil || bytes.Equal(recorded, entry) || isPending(recorded) {
-		return recorded, err
-	}
-	old, err := t.readIndexed(tx, key)
-	if err != nil || old.v == nil {
-		return entry, err
-	}
-	if value, err := x.valueOf(old.k, old.v); err != nil || !bytes.Equal(keys.entry(value, key), recorded) {
-		return keys.pending(key), nil
-	}
-	return entry, nil
 }
 
 func (tx *Tx) writeAll(writes []txn.Write) error {
@@ -141,7 +118,13 @@ func (k indexKeys) appendMove(tx *Tx, writes []txn.Write, row, entry []byte) ([]
 }
 
 func (k indexKeys) pendingWrite(row []byte) txn.Write {
-	return txn.Write{Key: k.pending(row), Value: binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()))}
+	return txn.Write{Key: k.pending(row), Value: timeStamp()}
+}
+
+func timeStamp() []byte { return binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix())) }
+
+func ageOf(stamp []byte) time.Duration {
+	return time.Since(time.Unix(int64(binary.BigEndian.Uint64(stamp)), 0))
 }
 
 // checkUnique returns an error if a row is to take a value that another one has. A row may keep its value in any case.
@@ -158,8 +141,8 @@ func (t *untypedTable) checkUnique(tx *Tx, r *revised, x *index, key []byte, val
 	if err != nil || owner.key == nil {
 		return err
 	}
-	return t.rowError(key, fmt.Errorf("%w in unique index %q: the row with the key %s has the same value",
-		ErrExists, x.name, t.keyText(owner.key)))
+	return t.rowError(key, errorAs(ErrExists, "duplicate in unique index %q: the row with the key %s has the same value",
+		x.name, t.keyText(owner.key)))
 }
 
 // hasValue reports whether a row has a value before it is written.
@@ -197,3 +180,16 @@ func (t *untypedTable) keyText(key []byte) string {
 func (t *untypedTable) rowError(key []byte, err error) error {
 	return fmt.Errorf("db: table %q, key %s: %w", t.name, t.keyText(key), err)
 }
+
+// restated matches a sentinel whose own text would mislead.
+type restated struct {
+	sentinel error
+	text     string
+}
+
+func errorAs(sentinel error, format string, args ...any) error {
+	return restated{sentinel, fmt.Sprintf(format, args...)}
+}
+
+func (e restated) Error() string { return e.text }
+func (e restated) Unwrap() error { return e.sentinel }

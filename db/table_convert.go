@@ -54,7 +54,7 @@ func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Ro
 	}
 	dropped := to.core.values.dropped
 	to.core.values.dropped = nil // the new table has no past
-	if err := to.core.describeValues(ctx, d, &want); err != nil {
+	if err := to.core.describeValues(ctx, db, &want); err != nil {
 		return err
 	}
 	var old tableRef

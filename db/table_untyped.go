@@ -88,7 +88,7 @@ func (t *untypedTable) bind(ref tableRef) {
 func (t *untypedTable) open(ctx context.Context, db *DB, name string, def definition) error {
 	d := databaseOf(db)
 	if !isOwnTable(name) {
-		if err := t.describeValues(ctx, d, &def); err != nil {
+		if err := t.describeValues(ctx, db, &def); err != nil {
 			return err
 		}
 	}

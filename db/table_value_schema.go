@@ -105,7 +105,8 @@ func hasSchema(schemas [][]byte, schema []byte) bool {
 }
 
 // describeValues checks the value type of a table that may be created, and adds its schema to the definition.
-func (t *untypedTable) describeValues(ctx context.Context, d *database, def *definition) error {
+func (t *untypedTable) describeValues(ctx context.Context, db *DB, def *definition) error {
+	d := databaseOf(db)
 	if err := t.values.setType(t.valueType); err != nil {
 		return err
 	}

@@ -6,7 +6,10 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
@@ -41,4 +44,16 @@ func TestConflictAtTheDeadline(t *testing.T) {
 	if !errors.Is(err, ErrConflict) || !errors.Is(err, context.DeadlineExceeded) || runs != 3 {
 		t.Errorf("after %d runs: %v", runs, err)
 	}
+}
+
+func TestDefaultTimeoutIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openOn(t, vfs.NewMem())
+		counts := table[int, int](t, d, "counts")
+		err := d.Update(t.Context(), func(tx *Tx) error {
+			pause(t.Context(), patience+time.Second)
+			return counts.Put(tx, 1, 1)
+		})
+		wantError(t, err, context.DeadlineExceeded, "more than 10s", "split it")
+	})
 }

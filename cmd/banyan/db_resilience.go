@@ -49,7 +49,7 @@ func (n *dbNode) addResilience(r db.Resilience) {
 func printResilience(out io.Writer, r db.Resilience, nodes []dbNode) {
 	switch r.Tolerates {
 	case -1:
-		fmt.Fprintln(out, "\nAt least one group has no quorum.")
+		fmt.Fprintln(out, "\nAt least one group has no quorum. The votes above are the last that this node knows, and may be outdated.")
 	case 0:
 		fmt.Fprintln(out, "\nThe cluster can take no more node failures.")
 		if len(nodes) >= 3 && !slices.ContainsFunc(nodes, func(n dbNode) bool { return n.State != "up" && n.State != "gone" }) {

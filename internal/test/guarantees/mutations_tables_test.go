@@ -19,11 +19,8 @@ var tableMutations = []mutation{
 		}
 		return err`)},
 	{61, "other-build-leaves-no-pending-entry", tableHistories, change("db/index_write.go",
-		`keys, x := t.keysOf(s), t.functionFor(s)`,
-		`keys, x := t.keysOf(s), t.functionFor(s)
-		if BUG && x == nil {
-			return nil, nil
-		}`)},
+		`} else if !w.Delete {`,
+		`} else if !w.Delete && !BUG {`)},
 	{61, "delete-leaves-its-record", tableHistories, change("db/index_write.go",
 		`return append(writes, txn.Write{Key: record, Delete: true}), nil`,
 		`if BUG {
