@@ -7,7 +7,6 @@ package ets
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"time"
 )
 
@@ -180,6 +179,7 @@ func (t bagTable[K, V]) load(path string, add func(objects[V], V) (objects[V], i
 		}
 	}
 	defer report()
+	var known storedIndex
 	err = load(path, rows.info, func(r *fileRow[K, V]) (err error) {
 		if !r.private {
 			if r.value, err = t.copies.in(r.value); err != nil {
@@ -194,7 +194,7 @@ func (t bagTable[K, V]) load(path string, add func(objects[V], V) (objects[V], i
 			late.k, late.v = r.key, late.v.appended(r.value)
 			return nil
 		}
-		if err = addLoaded(rows, r, e, add); err == nil {
+		if err = addLoaded(rows, r, e, &known, add); err == nil {
 			n++
 		}
 		return err
@@ -202,7 +202,7 @@ func (t bagTable[K, V]) load(path string, add func(objects[V], V) (objects[V], i
 	return n, fileError("load", rows.info, err)
 }
 
-func addLoaded[K comparable, V any](t Table[K, objects[V]], r *fileRow[K, V], saved expiry,
+func addLoaded[K comparable, V any](t Table[K, objects[V]], r *fileRow[K, V], saved expiry, known *storedIndex,
 	add func(objects[V], V) (objects[V], int)) error {
 	if !t.write.ok() {
 		return ErrNoTable
@@ -218,8 +218,10 @@ func addLoaded[K comparable, V any](t Table[K, objects[V]], r *fileRow[K, V], sa
 		old, _ := b.rows.get(r.key)
 		o, i := add(old, r.value)
 		isNew := i == len(old.list)
-		if s := (storedValue{i, r.stored}); s.data != "" && (isNew || !slices.Contains(o.allStored(), s)) {
+		if s := (storedValue{i, r.stored}); s.data != "" && (isNew || !known.contains(o.stored, s)) {
+			before := o.stored
 			o = o.withStored(s)
+			known.extend(before, o.stored, s)
 		}
 		left, err := c.put(b, r.key, o, e, held)
 		if err == nil && isNew {
@@ -227,6 +229,32 @@ func addLoaded[K comparable, V any](t Table[K, objects[V]], r *fileRow[K, V], sa
 		}
 		return left, err
 	})
+}
+
+// storedIndex finds the encodings that one key of a bag has. Load needs only one, because a key's values are adjacent.
+type storedIndex struct {
+	of  *[]storedValue // objects.stored, which is another pointer after each change
+	has map[storedValue]bool
+}
+
+func (x *storedIndex) contains(stored *[]storedValue, s storedValue) bool {
+	if stored == nil {
+		return false
+	}
+	if x.of != stored {
+		x.of, x.has = stored, make(map[storedValue]bool, len(*stored))
+		for _, s := range *stored {
+			x.has[s] = true
+		}
+	}
+	return x.has[s]
+}
+
+// extend records that after is before with s appended.
+func (x *storedIndex) extend(before, after *[]storedValue, s storedValue) {
+	if before != nil && x.of == before {
+		x.of, x.has[s] = after, true
+	}
 }
 
 // unixZero returns the zero of the table's clock in Unix nanoseconds, by what the wall clock says now.

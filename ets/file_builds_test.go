@@ -200,3 +200,35 @@ func FuzzFile(f *testing.F) {
 		}
 	})
 }
+
+// A second load finds each encoding in an index, which follows the changes of the key.
+func TestReloadLargeBagWithNewerFields(t *testing.T) {
+	const count = 50_000
+	path := filepath.Join(t.TempDir(), "f")
+	i := &info{kind: kindBag, types: "int to user"}
+	var values []newerUser
+	for n := range int32(count) {
+		values = append(values, newerUser{n, true})
+	}
+	err := save(path, i, nil, isolation[newerUser]{}, func(w *rowWriter[int, newerUser]) error {
+		return writeObjects(w, 7, objects[newerUser]{list: values}, expiry{})
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := must[*Bag[int, olderUser]](t)(NewBag[int, olderUser](startNode(t), ""))
+	asBuild(older.r.info)
+	for n := range int32(count / 2) { // the first load adds an encoding to each of these
+		_, _ = older.Insert(7, olderUser{n})
+	}
+	must[int](t)(older.Load(path))
+	must[int](t)(older.Load(path))
+	if err := older.Save(path); err != nil {
+		t.Fatal(err)
+	}
+	var got []newerUser
+	err = load(path, i, func(r *fileRow[int, newerUser]) error { got = append(got, r.value); return nil })
+	if err != nil || !slices.Equal(got, values) {
+		t.Errorf("%d values, want %d: %v", len(got), count, err)
+	}
+}
