@@ -150,3 +150,47 @@ func TestFollowWithLaggingNodes(t *testing.T) {
 		}
 	})
 }
+
+// A table over the limit fills the roster, and holds up neither removals nor replacements.
+func TestFollowTableOverTheLimit(t *testing.T) {
+	simulate(t, 1, []string{"a@sim"}, func(w *world) {
+		const rows = 1100
+		large := map[string]string{"a": strings.Repeat("x", 63<<10)}
+		key := func(i int) string { return fmt.Sprintf("%04d", i) }
+		table := &jobTable{rows: map[string]job{}}
+		for i := range rows {
+			table.rows[key(i)] = job{Version: 1, Tags: large}
+		}
+		ctx, cancel := context.WithCancel(w.t.Context())
+		var follower sync.WaitGroup
+		defer follower.Wait()
+		defer cancel()
+		follower.Go(func() {
+			expectIs(w.t, w.jobs.Follow(w.nodes["a@sim"].node.Context(ctx), laggingTable{table, time.Second}), context.Canceled)
+		})
+		versions := func() map[string]int {
+			pass(5 * time.Second)
+			entries, err := w.jobs.List(w.on("a@sim"))
+			w.check(err)
+			got := map[string]int{}
+			for _, e := range entries {
+				got[e.Key] = e.Args.Version
+			}
+			return got
+		}
+		full := len(versions())
+		if full < 1035 || full >= rows {
+			w.t.Fatalf("a cold start has added %d keys", full)
+		}
+		table.change(func() {
+			delete(table.rows, key(0))
+			table.rows[key(1)] = job{Version: 2, Tags: large}
+		})
+		if got := versions(); len(got) != full || got[key(0)] != 0 || got[key(1)] != 2 || got[key(full)] != 1 {
+			w.t.Errorf("%d keys, want %d; removed %d, replaced %d, added %d", len(got), full, got[key(0)], got[key(1)], got[key(full)])
+		}
+		if logs := strings.Join(w.warnings(), "\n"); !strings.Contains(logs, "roster is full") {
+			w.t.Errorf("the excess is not in the log: %s", logs)
+		}
+	})
+}
