@@ -14,18 +14,18 @@ import (
 // holdAfter is how often a view has been in vain when writers are held up for it.
 const holdAfter = 4
 
-// longScanTime is after how long a scan of several groups holds up writers at once. Another pass without that would
+// longScanTime is after how long a scan that was in vain holds up writers at once. Another pass without that would
 // probably fail too, and cost more than the hold.
 const longScanTime = 100 * time.Millisecond
 
-// scannedGroups counts the groups in which the transaction has gone through a range.
-func (tx *Tx) scannedGroups() (n int) {
+// hasScanned reports whether the transaction has gone through a range.
+func (tx *Tx) hasScanned() bool {
 	for _, p := range tx.parts {
 		if len(p.scans) > 0 {
-			n++
+			return true
 		}
 	}
-	return n
+	return false
 }
 
 // groups are those that the transaction has read in, or tried to.
