@@ -81,10 +81,14 @@ func (v *serverView) read(ctx context.Context, f func(context.Context, external.
 	}
 	bound, cancel := context.WithTimeout(ctx, attemptTime)
 	defer cancel()
-	err := f(bound, v.snapshot)
-	if err == nil {
-		return nil
+	if err := f(bound, v.snapshot); err != nil {
+		return v.failed(ctx, err)
 	}
+	return nil
+}
+
+// failed returns the error for a read of the snapshot that has failed.
+func (v *serverView) failed(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}

@@ -476,6 +476,7 @@ func (m *member) serve(create bool) error {
 }
 
 func (m *member) newServer(context.Context, *banyan.Self) (*rpcServer, error) {
+	m.db.feeds.promptAll() // other nodes stop repeating a prompt that finds no server
 	return &rpcServer{m}, nil
 }
 

@@ -40,14 +40,33 @@ type feed struct {
 	mu        sync.Mutex
 	prompts   map[uint64]chan struct{} // by group; each has a capacity of one
 	unsettled int                      // how many readers are looking for a journal
+	settleBy  time.Time                // until when a scan waits for them; valid if unsettled > 0
 	backlogs  map[*backlog]bool
 }
 
-// backlog is what a follower has yet to read. feed.mu guards it.
-type backlog struct {
-	scan  bool            // any row may have changed; keys is empty then
-	keys  map[string]bool // stored keys
+// rowSet names rows of a table.
+type rowSet struct {
+	all   bool            // they must be scanned
+	keys  map[string]bool // stored keys; empty with all
 	bytes int
+}
+
+func (s *rowSet) add(key string) {
+	if s.all || s.keys[key] {
+		return
+	}
+	if s.keys == nil {
+		s.keys = map[string]bool{}
+	}
+	s.keys[key] = true
+	s.bytes += len(key) + keyOverhead
+}
+
+// backlog is what a follower has yet to take. feed.mu guards it.
+type backlog struct {
+	rows    rowSet
+	scan    bool          // other rows may have changed too
+	changed chan struct{} // has a capacity of one
 }
 
 // acquire returns the feed of a table, which runs until its last user has called release, or the database is closed.
@@ -84,8 +103,26 @@ func (all *feeds) prompt(id partID) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.prompt(id.Group)
+}
+
+// promptAll makes all feeds read all their journals. It does not block.
+func (all *feeds) promptAll() {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, f := range all.tables {
+		f.mu.Lock()
+		for group := range f.prompts {
+			f.prompt(group)
+		}
+		f.mu.Unlock()
+	}
+}
+
+// prompt is called with mu held.
+func (f *feed) prompt(group uint64) {
 	select {
-	case f.prompts[id.Group] <- struct{}{}:
+	case f.prompts[group] <- struct{}{}:
 	default:
 	}
 }
@@ -134,9 +171,15 @@ func (f *feed) startReader(ctx context.Context, r *partReader) {
 func (f *feed) addUnsettled(n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.unsettled == 0 {
+		f.settleBy = time.Now().Add(patience)
+	}
 	f.unsettled += n
 	if f.unsettled == 0 {
 		f.settles.tell()
+		for b := range f.backlogs {
+			b.signal()
+		}
 	}
 }
 
@@ -170,7 +213,7 @@ func (f *feed) publish(page journalPage) {
 func (f *feed) newBacklog() (b *backlog, release func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	b = &backlog{scan: true}
+	b = &backlog{scan: true, changed: make(chan struct{}, 1)}
 	f.backlogs[b] = true
 	return b, func() {
 		f.mu.Lock()
@@ -180,45 +223,37 @@ func (f *feed) newBacklog() (b *backlog, release func()) {
 }
 
 func (b *backlog) add(page journalPage) {
-	if b.scan {
-		return
-	}
-	if b.keys == nil {
-		b.keys = map[string]bool{}
-	}
 	for _, key := range page.Keys {
-		if len(key) >= txn.PrefixLen && !b.keys[string(key)] {
-			b.keys[string(key)] = true
-			b.bytes += len(key) + keyOverhead
+		if len(key) >= txn.PrefixLen {
+			b.rows.add(string(key))
 		}
 	}
-	if !page.Complete || b.bytes > maxBacklogBytes {
-		*b = backlog{scan: true}
+	if b.rows.bytes > maxBacklogBytes {
+		b.rows = rowSet{all: true}
+	}
+	b.scan = b.scan || !page.Complete
+	b.signal()
+}
+
+func (b *backlog) signal() {
+	select {
+	case b.changed <- struct{}{}:
+	default:
 	}
 }
 
-// take waits until a backlog has something, and empties it.
-func (f *feed) take(ctx context.Context, b *backlog) (taken backlog, err error) {
-	for {
-		changed := f.changes.wait()
-		f.mu.Lock()
-		scan, some := b.scan, len(b.keys) > 0
-		f.mu.Unlock()
-		if f.db.isClosed() {
-			return taken, ErrClosed
-		}
-		if scan {
-			f.awaitSettled(ctx, patience) // one scan for all groups that fail over together
-		}
-		if scan || some {
-			break
-		}
-		if err := changed.Wait(ctx); err != nil {
-			return taken, err
-		}
-	}
+// take empties a backlog. A scan stays in it while readers are looking for a journal, so that one is enough for all
+// groups that fail over together. In that case, scanDue fires when it waits no longer.
+func (f *feed) take(b *backlog) (taken rowSet, scanDue <-chan time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	taken, *b = *b, backlog{}
-	return taken, nil
+	taken, b.rows = b.rows, rowSet{}
+	if !b.scan {
+		return taken, nil
+	}
+	if wait := time.Until(f.settleBy); f.unsettled > 0 && wait > 0 {
+		return taken, time.After(wait)
+	}
+	b.scan = false
+	return rowSet{all: true}, nil
 }

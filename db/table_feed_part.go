@@ -10,6 +10,7 @@ package db
 //   - The source applies a write, a lock or a split, or is replaced or removed: the journal prompts.
 //   - The source loses its leader or its disk: the journal is doubted, which prompts.
 //   - A prompt is lost: it is repeated for as long as the connection lasts.
+//   - A prompt finds no rpcServer: the next one prompts all readers when it starts.
 //   - The connection closes, or the source's database does: a monitor fires.
 //   - The source's node is paused or cut off: the failure detector reports it as silent.
 

@@ -30,7 +30,7 @@ func (t *Table[K, V]) Fetch(ctx context.Context, keys []K) ([]Change[K, V], erro
 	if err != nil {
 		return nil, err
 	}
-	return t.changesOf(rows)
+	return t.changesOf(ctx, rows)
 }
 
 // fetch reads each group in views of its own, which do not conflict with writers.

@@ -5,14 +5,13 @@ package db
 import (
 	"bytes"
 	"context"
-	"errors"
+	"fmt"
 	"hash/maphash"
-	"maps"
 	"reflect"
 	"slices"
-	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/badrow"
 )
 
 // Change is the state of a row, as [Table.Follow] and [Table.Fetch] report it. If Deleted is set, the table has no row
@@ -30,13 +29,14 @@ type Change[K, V any] = struct {
 // Changes are merged while fn runs, so a row may skip states, but never returns to an earlier one. The rows of one
 // transaction may arrive in several calls. If Follow falls too far behind, or the replica that it follows fails, it
 // scans the table and reports the differences in the same way. For that it keeps each key in memory, with a hash of its
-// value. On PostgreSQL it polls once a second.
+// value. On PostgreSQL it polls once a second, and less often if the table is large.
 //
-// Follow waits while the database is unavailable. It returns the error of fn or ctx, [ErrNoTable] if the table is
-// dropped, [ErrClosed], or the error of a row that cannot be decoded.
+// Follow waits while the database is unavailable. After the first call, a group that is unavailable delays only its own
+// rows. Follow returns the error of fn or ctx, [ErrNoTable] if the table is dropped, [ErrClosed], or the error of a row
+// that cannot be decoded, which names its key.
 func (t *Table[K, V]) Follow(ctx context.Context, fn func(changes []Change[K, V]) error) error {
 	return t.core.follow(ctx, func(rows []fetched) error {
-		changes, err := t.changesOf(rows)
+		changes, err := t.changesOf(ctx, rows)
 		if err != nil {
 			return err
 		}
@@ -44,162 +44,76 @@ func (t *Table[K, V]) Follow(ctx context.Context, fn func(changes []Change[K, V]
 	})
 }
 
-func (t *Table[K, V]) changesOf(rows []fetched) ([]Change[K, V], error) {
-	changes := make([]Change[K, V], len(rows))
-	for i, r := range rows {
-		c := &changes[i]
-		c.Deleted = r.deleted
-		if err := t.core.decodeFetched(r, &c.Key, &c.Value); err != nil {
-			return nil, err
+func (t *Table[K, V]) changesOf(ctx context.Context, rows []fetched) ([]Change[K, V], error) {
+	changes := make([]Change[K, V], 0, len(rows))
+	for _, r := range rows {
+		changes = append(changes, Change[K, V]{Deleted: r.deleted})
+		c := &changes[len(changes)-1]
+		if _, err := t.core.key.cut(r.key[txn.PrefixLen:], reflect.ValueOf(&c.Key).Elem()); err != nil {
+			return nil, tableError(t.core.name, err)
+		}
+		if r.deleted {
+			continue
+		}
+		if err := t.core.decodeInto(r.value, &c.Value); err != nil {
+			err = tableError(t.core.name, fmt.Errorf("row with key %.100s: %w", fmt.Sprint(c.Key), err))
+			if !badrow.Skip(ctx, c.Key, err) {
+				return nil, err
+			}
+			changes = changes[:len(changes)-1]
 		}
 	}
 	return changes, nil
 }
 
-func (t *untypedTable) decodeFetched(r fetched, k, v typedPointer) error {
-	if !r.deleted {
-		return t.decodeRow(r.key, r.value, k, v)
-	}
-	if _, err := t.key.cut(r.key[txn.PrefixLen:], reflect.ValueOf(k).Elem()); err != nil {
-		return tableError(t.name, err)
-	}
-	return nil
-}
-
 // follower is one call of Follow.
 type follower struct {
-	table *untypedTable
-	seed  maphash.Seed
-	// reported has a hash of each row that the caller has, by stored key. Versions would not do: they repeat after a
-	// group has lost its rows.
-	reported map[string]uint64
-	report   func([]fetched) error
-	begun    bool // report has been called
+	table  *untypedTable
+	report func([]fetched) error
+	begun  bool // report has been called
 }
 
 func (t *untypedTable) follow(ctx context.Context, report func([]fetched) error) error {
-	f := &follower{table: t, seed: maphash.MakeSeed(), reported: map[string]uint64{}, report: report}
-	d := databaseOf(t.db)
-	if d.server != nil {
+	f := &follower{table: t, report: report}
+	if databaseOf(t.db).server != nil {
 		return f.pollServer(ctx)
 	}
-	feed, releaseFeed := d.feeds.acquire(t)
-	defer releaseFeed()
-	pending, releaseBacklog := feed.newBacklog()
-	defer releaseBacklog()
-	for {
-		taken, err := feed.take(ctx, pending)
-		if err != nil {
-			return err
-		}
-		err = f.step(ctx, func(ctx context.Context) ([]fetched, error) {
-			if taken.scan {
-				return f.scan(ctx)
-			}
-			var keys [][]byte
-			for key := range taken.keys {
-				keys = append(keys, []byte(key))
-			}
-			return t.fetch(ctx, keys)
-		})
-		if err != nil {
-			return err
-		}
-	}
+	return f.followJournals(ctx)
 }
 
-// step calls read until it succeeds, and reports those of its rows that are news.
-func (f *follower) step(ctx context.Context, read func(context.Context) ([]fetched, error)) error {
-	d := databaseOf(f.table.db)
-	timeout := patience
-	for failures := 0; ; failures++ {
-		attempt, cancel := context.WithTimeout(ctx, timeout)
-		rows, err := read(attempt)
-		expired := attempt.Err() != nil
-		cancel()
-		switch {
-		case ctx.Err() != nil:
-			return ctx.Err()
-		case err == nil:
-			return f.reportNews(rows)
-		case expired: // the table may be large
-			timeout = min(2*timeout, time.Hour)
-		case !isOutage(err):
-			return err
-		}
-		if err := d.rest(ctx, journalBackoff(failures)); err != nil {
-			return err
-		}
-	}
-}
-
-// isOutage reports whether a read that has failed may succeed later.
-func isOutage(err error) bool {
-	if errors.Is(err, ErrDead) {
-		return !errors.Is(err, ErrDamaged)
-	}
-	return errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrConflict)
-}
-
-func (f *follower) isNews(r fetched) bool {
-	hash, reported := f.reported[string(r.key)]
-	if r.deleted {
-		return reported
-	}
-	return !reported || hash != maphash.Bytes(f.seed, r.value)
-}
-
+// reportNews passes rows to the caller. Only the first call may have none.
 func (f *follower) reportNews(rows []fetched) error {
-	rows = slices.DeleteFunc(rows, func(r fetched) bool { return !f.isNews(r) })
 	if f.begun && len(rows) == 0 {
 		return nil
 	}
 	f.begun = true
-	for _, r := range rows {
-		if r.deleted {
-			delete(f.reported, string(r.key))
-		} else {
-			f.reported[string(r.key)] = maphash.Bytes(f.seed, r.value)
-		}
-	}
 	slices.SortFunc(rows, func(a, b fetched) int { return bytes.Compare(txn.Inner(a.key), txn.Inner(b.key)) })
 	return f.report(rows)
 }
 
-// scan returns the rows that differ from the reported ones. It reads one group at a time: a view of several would
-// hold up their writers, and the journals have whatever changes meanwhile.
-func (f *follower) scan(ctx context.Context) (rows []fetched, _ error) {
-	t, d := f.table, databaseOf(f.table.db)
-	d.feeds.scans.Add(1)
-	missing := maps.Clone(f.reported)
-	layout := d.layout.get()
-	for _, group := range t.groups(layout) {
-		var seen []string
-		var news []fetched
-		err := d.view(ctx, func(tx *Tx) error {
-			seen, news = nil, nil
-			tx.only = func(g uint64) bool { // it may have split since
-				first, _ := tx.layout().Slots(g)
-				return layout.GroupOfSlot(first) == group
-			}
-			return t.scan(tx, bounds{}, false, func(r row) bool {
-				seen = append(seen, string(r.key))
-				if f.isNews(fetched{key: r.key, value: r.value}) {
-					news = append(news, fetched{key: bytes.Clone(r.key), value: bytes.Clone(r.value)})
-				}
-				return true
-			})
-		})
-		if err != nil {
-			return nil, err
-		}
-		for _, key := range seen {
-			delete(missing, key)
-		}
-		rows = append(rows, news...)
+// reportedRows has a hash of each row that the caller has, by stored key. Versions would not do: they repeat after a
+// group has lost its rows.
+type reportedRows map[string]uint64
+
+var reportedSeed = maphash.MakeSeed()
+
+func (known reportedRows) isNews(r fetched) bool {
+	hash, reported := known[string(r.key)]
+	if r.deleted {
+		return reported
 	}
-	for key := range missing {
-		rows = append(rows, fetched{key: []byte(key), deleted: true})
+	return !reported || hash != maphash.Bytes(reportedSeed, r.value)
+}
+
+// update records rows, and returns those that are news.
+func (known reportedRows) update(rows []fetched) []fetched {
+	rows = slices.DeleteFunc(rows, func(r fetched) bool { return !known.isNews(r) })
+	for _, r := range rows {
+		if r.deleted {
+			delete(known, string(r.key))
+		} else {
+			known[string(r.key)] = maphash.Bytes(reportedSeed, r.value)
+		}
 	}
-	return rows, nil
+	return rows
 }

@@ -9,14 +9,23 @@ package db
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/external"
 )
 
-// versionPage is how many keys one request lists.
-const versionPage = 4096
+const (
+	// versionPage is how many keys one request lists.
+	versionPage = 4096
+	// pollRest is how many times as long as the digests took a follower rests, so that it does not saturate the server.
+	pollRest = 4
+)
+
+var errSnapshotLost = errors.New("a request to the server has failed")
 
 // knownVersions has the versions of the rows of a table as of the last poll.
 type knownVersions struct {
@@ -28,49 +37,74 @@ type knownVersions struct {
 type versionUpdate struct {
 	digests external.Digests
 	buckets map[int]map[string]uint64
+	cost    time.Duration // of the digests
 }
 
 func (f *follower) pollServer(ctx context.Context) error {
 	d := databaseOf(f.table.db)
-	known := new(knownVersions)
+	known, reported := new(knownVersions), reportedRows{}
+	var retries retries
+	var lastCost time.Duration
 	for {
 		var update versionUpdate
-		err := f.step(ctx, func(ctx context.Context) (rows []fetched, err error) {
-			err = d.view(ctx, func(tx *Tx) (err error) {
-				if update, err = f.pollVersions(tx, known); err != nil {
-					return err
-				}
-				rows, err = f.readUpdate(tx, known, update)
-				return err
-			})
-			return rows, err
+		var rows []fetched
+		again, err := f.try(ctx, &retries, func(ctx context.Context, progress func()) (err error) {
+			update, rows, err = f.poll(ctx, known, progress)
+			return err
 		})
 		if err != nil {
+			return err
+		}
+		if again {
+			continue
+		}
+		if err := f.reportNews(reported.update(rows)); err != nil {
 			return err
 		}
 		known.digests = update.digests
 		for bucket, versions := range update.buckets {
 			known.buckets[bucket] = versions
 		}
-		if err := d.rest(ctx, serverPoll); err != nil {
+		cost := min(update.cost, lastCost) // one slow poll may be due to a pause of the server
+		lastCost = update.cost
+		if err := d.rest(ctx, max(serverPoll, pollRest*cost)); err != nil {
 			return err
 		}
 	}
 }
 
-func (f *follower) pollVersions(tx *Tx, known *knownVersions) (u versionUpdate, err error) {
+// poll reads one snapshot. It does not let the view take another, so that its caller counts each failure.
+func (f *follower) poll(
+	ctx context.Context, known *knownVersions, progress func(),
+) (u versionUpdate, rows []fetched, err error) {
+	var tried bool
+	var failure error
+	err = databaseOf(f.table.db).view(ctx, func(tx *Tx) error {
+		if tried {
+			return fmt.Errorf("%w: %v", errSnapshotLost, failure) // if it were wrapped, the view would run again
+		}
+		tried = true
+		if u, failure = f.pollVersions(tx, known, progress); failure == nil {
+			rows, failure = f.readUpdate(tx, known, u, progress)
+		}
+		return failure
+	})
+	return u, rows, err
+}
+
+// pollVersions makes requests that may go through the whole table, so only the context of tx bounds them.
+func (f *follower) pollVersions(tx *Tx, known *knownVersions, progress func()) (u versionUpdate, err error) {
 	table := f.table.id
 	if _, err := tx.use(&f.table.tableRef, txn.MetaGroup); err != nil {
 		return u, err
 	}
 	v := tx.parts[txn.MetaGroup].view.(*serverView) // use has read the mark
-	err = v.read(tx.ctx, func(ctx context.Context, _ external.Reader) (err error) {
-		u.digests, err = v.snapshot.Digests(ctx, table)
-		return err
-	})
-	if err != nil {
-		return u, err
+	began := time.Now()
+	if u.digests, err = v.snapshot.Digests(tx.ctx, table); err != nil {
+		return u, v.failed(tx.ctx, err)
 	}
+	u.cost = time.Since(began)
+	progress()
 	u.buckets = map[int]map[string]uint64{}
 	var differing []int
 	for bucket, digest := range u.digests {
@@ -80,14 +114,11 @@ func (f *follower) pollVersions(tx *Tx, known *knownVersions) (u versionUpdate, 
 		}
 	}
 	for from := []byte(nil); len(differing) > 0; {
-		var page []external.Row
-		err := v.read(tx.ctx, func(ctx context.Context, _ external.Reader) (err error) {
-			page, err = v.snapshot.Versions(ctx, table, differing, from, versionPage)
-			return err
-		})
+		page, err := v.snapshot.Versions(tx.ctx, table, differing, from, versionPage)
 		if err != nil {
-			return u, err
+			return u, v.failed(tx.ctx, err)
 		}
+		progress()
 		for _, r := range page {
 			u.buckets[external.BucketOf(r.Version)][string(append(txn.Prefix(r.Slot, table), r.Bytes...))] = r.Version
 		}
@@ -100,7 +131,9 @@ func (f *follower) pollVersions(tx *Tx, known *knownVersions) (u versionUpdate, 
 }
 
 // readUpdate returns the rows that an update has added, changed or deleted.
-func (f *follower) readUpdate(tx *Tx, known *knownVersions, u versionUpdate) (rows []fetched, err error) {
+func (f *follower) readUpdate(
+	tx *Tx, known *knownVersions, u versionUpdate, progress func(),
+) (rows []fetched, err error) {
 	written := map[string]bool{}
 	for bucket, versions := range u.buckets {
 		for key, version := range versions {
@@ -118,6 +151,7 @@ func (f *follower) readUpdate(tx *Tx, known *knownVersions, u versionUpdate) (ro
 	}
 	if !f.begun { // all rows are new, and a scan reads large ones in fewer requests
 		err := f.table.scan(tx, bounds{}, false, func(r row) bool {
+			progress()
 			rows = append(rows, fetched{key: bytes.Clone(r.key), value: bytes.Clone(r.value)})
 			return true
 		})
@@ -131,6 +165,7 @@ func (f *follower) readUpdate(tx *Tx, known *knownVersions, u versionUpdate) (ro
 		if err := f.table.fill(tx, batch); err != nil {
 			return nil, err
 		}
+		progress()
 	}
 	for _, r := range wanted {
 		rows = append(rows, *r)

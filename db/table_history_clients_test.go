@@ -410,10 +410,11 @@ func (p *historyProgram) startMirrors() {
 	}
 }
 
-// follow records each change as a read of its row, between the previous call and this one. So the checker finds a row
-// that goes back, and a View that misses a change that has been reported.
+// follow records each change as a read of its row, between the previous call that had the row and this one. So the
+// checker finds a row that goes back, and a View that misses a change that has been reported.
 func (p *historyProgram) follow(m *historyMirror) {
-	previous := p.h.now()
+	began := p.h.now()
+	reported := map[int]int64{} // when the last call with a row returned
 	err := p.table.Follow(p.ctx, func(changes []Change[int, check.Row]) error {
 		now := p.h.now()
 		if p.killed.Load() {
@@ -423,6 +424,7 @@ func (p *historyProgram) follow(m *historyMirror) {
 		for _, c := range changes {
 			m.rows[c.Key] = c.Value
 			read := readOfKey(c.Key, !c.Deleted, c.Value)
+			previous := max(began, reported[c.Key])
 			p.h.record(check.TableTxn{Client: m.name, Call: previous, Return: now, Steps: []check.Step{read}})
 		}
 		m.mu.Unlock()
@@ -430,7 +432,10 @@ func (p *historyProgram) follow(m *historyMirror) {
 			p.transact(p.db.View, func(tx *historyTx) { tx.get(changes[0].Key) })
 			pause(p.ctx, 200*time.Millisecond)
 		}
-		previous = p.h.now()
+		returned := p.h.now()
+		for _, c := range changes {
+			reported[c.Key] = returned
+		}
 		return nil
 	})
 	if !p.killed.Load() {

@@ -163,8 +163,8 @@ func (m *member) prompt(node banyan.Atom, id partID) {
 			if err == nil || m.db.rest(ctx, journalBackoff(failures)) != nil {
 				return
 			}
-			// Its database has closed. If only its server was restarted, the earlier attempts reach the next one.
-			if errors.Is(err, banyan.ErrNoProcess) && failures > maxBackoffSteps {
+			// Its database has closed, or its next server prompts all feeds when it starts.
+			if errors.Is(err, banyan.ErrNoProcess) {
 				return
 			}
 		}

@@ -54,7 +54,7 @@ var tableMutations = []mutation{
 		`if !BUG {
 			f.startReader(ctx, next)
 		}`)},
-	{63, "scan-reports-no-deletions", tableHistories, change("db/table_follow.go",
+	{63, "scan-reports-no-deletions", tableHistories, change("db/table_follow_parts.go",
 		`for key := range missing {`,
 		`if BUG {
 			clear(missing)
