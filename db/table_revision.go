@@ -52,7 +52,8 @@ func decodeRevised(encoded string) (r revised, err error) {
 // unrevised is for tables that the database fills itself, which nobody can revise.
 var unrevised = new(revised)
 
-// revisedFor is use, and returns the table's revision. If the transaction commits, the result was current at that moment.
+// revisedFor is use, and returns the table's revision. If the transaction commits, the result was current at that
+// moment.
 func (t *untypedTable) revisedFor(tx *Tx, key []byte) (*revised, error) {
 	m, err := tx.use(&t.tableRef, tx.layout().GroupOf(key))
 	if err != nil {

@@ -76,8 +76,8 @@ func (t *untypedTable) replacedRow(tx *Tx, r *revised, rows *codec.Rows, key []b
 	return old, err
 }
 
-// inspectOlderRow decodes a row, which sets metUnknown if it has unknown fields. The read is no condition of the commit,
-// so blind writes do not conflict: a build that records its schema cannot add a field without a revision.
+// inspectOlderRow decodes a row, which sets metUnknown if it has unknown fields. The read is no condition of the
+// commit, so blind writes do not conflict: a build that records its schema cannot add a field without a revision.
 func (t *untypedTable) inspectOlderRow(tx *Tx, key []byte) error {
 	p, err := tx.part(tx.layout().GroupOf(key))
 	if err != nil {
