@@ -65,7 +65,8 @@ func TestPutOverRowWithoutSchemaDoesNotConflict(t *testing.T) {
 	attempts := 0
 	update(t, d, func(tx *Tx) error {
 		err := tb.Put(tx, 1, accountExtended{4, 5, 6})
-		if attempts++; attempts > 1 {
+		attempts++
+		if attempts > 1 {
 			return err
 		}
 		return errors.Join(err, internals{}.Update(t.Context(), d, func(other *Tx) error {
