@@ -113,7 +113,8 @@ func (t *untypedTable) queryIndex(tx *Tx, x *index, q indexQuery, yield func(ind
 				return false
 			}
 			var r indexedRow
-			if r, failed = t.rowOf(tx, x, keys, entry, key, q); r.key != nil {
+			r, failed = t.rowOf(tx, x, keys, entry, key, q)
+			if r.key != nil {
 				more = yield(r)
 			}
 			return more && failed == nil

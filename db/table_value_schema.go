@@ -231,7 +231,8 @@ func (t *untypedTable) admitSource(def definition, dropped []string) error {
 	if !hasSchema(def.Schemas, t.values.typ.Schema().Marshal()) {
 		err = rows.Check()
 	}
-	if err = errors.Join(err, errLost(rows.Unknown())); err != nil {
+	err = errors.Join(err, errLost(rows.Unknown()))
+	if err != nil {
 		return t.misfit(err)
 	}
 	t.values.current.Store(&revisedRows{def.Revision, rows})
@@ -267,13 +268,15 @@ func (t *untypedTable) checkSource(ctx context.Context, d *database) error {
 				}
 				n, size = n+1, size+len(r.value)
 				paths, err := rows.UnknownIn(r.value)
-				if err = errors.Join(err, errLost(paths)); err != nil {
+				err = errors.Join(err, errLost(paths))
+				if err != nil {
 					misfit = t.misfit(fmt.Errorf("key %s: %w", t.keyText(r.key), err))
 				}
 				return misfit == nil
 			})
 		})
-		if err = cmp.Or(err, misfit); err != nil || next == nil {
+		err = cmp.Or(err, misfit)
+		if err != nil || next == nil {
 			return err
 		}
 		page.from = next
