@@ -19,11 +19,8 @@ var tableMutations = []mutation{
 		}
 		return err`)},
 	{61, "other-build-leaves-no-pending-entry", tableHistories, change("db/index_write.go",
-		`keys, x := t.keysOf(s), t.functionFor(s)`,
-		`keys, x := t.keysOf(s), t.functionFor(s)
-		if BUG && x == nil {
-			return nil, nil
-		}`)},
+		`} else if !w.Delete {`,
+		`} else if !w.Delete && !BUG {`)},
 	{61, "delete-leaves-its-record", tableHistories, change("db/index_write.go",
 		`return append(writes, txn.Write{Key: record, Delete: true}), nil`,
 		`if BUG {
@@ -42,8 +39,8 @@ var tableMutations = []mutation{
 		}
 		return tx.writeAll(writes)`)},
 	{62, "check-ignores-rows-without-entries", tableHistories, change("db/index_read.go",
-		`if err == nil && q.values.has(value) {`,
-		`if err == nil && q.values.has(value) && !(BUG && q.lenient) {`)},
+		`if err != nil || !q.values.has(value) {`,
+		`if err != nil || !q.values.has(value) || BUG && q.lenient {`)},
 	{63, "journal-omits-deletions", tableHistories, change("db/table_journal.go",
 		`js.add(j, key)`,
 		`if !BUG || kind == pebble.InternalKeyKindSet {
@@ -54,7 +51,7 @@ var tableMutations = []mutation{
 		`if !BUG {
 			f.startReader(ctx, next)
 		}`)},
-	{63, "scan-reports-no-deletions", "db.TestSlowFollowerScans", change("db/table_follow.go",
+	{63, "scan-reports-no-deletions", "db.TestSlowFollowerScans", change("db/table_follow_parts.go",
 		`for key := range missing {`,
 		`if BUG {
 			clear(missing)
