@@ -452,8 +452,8 @@ func (t *untypedTable) indexPending(ctx context.Context, w indexWork, strict boo
 	}
 }
 
-// indexRows gives entries to the rows that are pending, or else to those that a sweep has found. It sets an empty *problem,
-// if that is not nil, to why a row has been left pending.
+// indexRows gives entries to the rows that are pending, or else to those that a sweep has found. It sets an empty
+// *problem, if that is not nil, to why a row has been left pending.
 func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte, pending bool, problem *error) error {
 	// After this many attempts the batch has one row, and a writer keeps changing it.
 	const maxPendingAttempts = 12

@@ -275,7 +275,7 @@ func TestIndexesAgreeWithModel(t *testing.T) {
 			if err := d.View(t.Context(), func(tx *Tx) error { return model.check(tx, s, rand.New(rand.NewPCG(round, 2))) }); err != nil {
 				t.Fatal(round, err)
 			}
-			time.Sleep(300 * time.Millisecond)
+			pause(t.Context(), 300 * time.Millisecond)
 		}
 		stored := s.core.newest.Load().Indexes
 		if len(stored) != 3 || slices.ContainsFunc(stored, func(s storedIndex) bool { return s.Complete == 0 }) {
@@ -325,7 +325,7 @@ func TestIndexIsAddedUnderWrites(t *testing.T) {
 			t.Fatalf("%d rows were written during the build", len(moved))
 		}
 		want(t, shops[0].of(t, "moved"), slices.Sorted(maps.Keys(moved)))
-		time.Sleep(10 * time.Second)
+		pause(t.Context(), 10 * time.Second)
 		want(t, shops[1].of(t, "moved"), slices.Sorted(maps.Keys(moved)))
 		entries := n + (n - len(moved) - 1) + (n - len(moved))
 		if moved[0] { // the amount of that row was not listed
@@ -496,7 +496,7 @@ func TestUndeclaredIndexIsRemoved(t *testing.T) {
 		want(t, other.core.upkeep.start(&other.core).Wait(t.Context()), nil)
 		want(t, storedIndexRows(t, &s.core, stored), map[string]int{})
 		want(t, len(s.of(t, "c2")), 11)
-		time.Sleep(5 * time.Second)
+		pause(t.Context(), 5 * time.Second)
 		want(t, storedIndexRows(t, &s.core, s.core.newest.Load().Indexes)["e"], 3*30-3)
 	})
 }
@@ -557,11 +557,11 @@ func TestIndexAfterALossOfRows(t *testing.T) {
 		p.start(p.names...)
 		d := p.dbs[p.names[0]]
 		s := mustOpenShop(t, d, Partitioned(), Stored(RAM), Replicas(1))
-		time.Sleep(time.Minute) // the groups spread over the nodes
+		pause(t.Context(), time.Minute) // the groups spread over the nodes
 		fillPurchases(t, s.Table, 200)
 		p.crash(p.names[1])
 		p.reboot(p.names[1])
-		time.Sleep(30 * time.Second)
+		pause(t.Context(), 30 * time.Second)
 		for range 2 { // before and after the rebuild
 			model := purchaseModel{}
 			want(t, d.View(t.Context(), func(tx *Tx) error {
@@ -580,7 +580,7 @@ func TestIndexAfterALossOfRows(t *testing.T) {
 				name := fmt.Sprint("c", c)
 				want(t, s.of(t, name), model.selectBy(compareAmounts, func(p purchase) bool { return p.Customer == name }))
 			}
-			time.Sleep(10 * time.Second)
+			pause(t.Context(), 10 * time.Second)
 			counts := storedIndexRows(t, &s.core, s.core.newest.Load().Indexes[:1])
 			want(t, counts, map[string]int{"e": len(model), "r": len(model)})
 		}
@@ -627,7 +627,8 @@ func TestIndexBuildWaitsForQuorum(t *testing.T) {
 	})
 }
 
-// The new build also lists rows of a kind that it introduces. The old one writes such a row, and is then rolled back to.
+// The new build also lists rows of a kind that it introduces. The old one writes such a row, and is then rolled
+// back to.
 func TestFunctionsThatDifferOnNewRows(t *testing.T) {
 	inEachShape(t, func(t *testing.T, d *DB, options []TableOption) {
 		open := func(of func(int, purchase) (string, bool)) shop {
@@ -642,9 +643,9 @@ func TestFunctionsThatDifferOnNewRows(t *testing.T) {
 		for cents := -2; cents > -4; cents-- {
 			update(t, d, func(tx *Tx) error { return old.Put(tx, 7, purchase{Customer: "c0", Cents: cents}) })
 			want(t, old.of(t, "c0"), []int{0, 1})
-			time.Sleep(3 * time.Second)
+			pause(t.Context(), 3 * time.Second)
 			want(t, updated.of(t, "c0"), []int{0, 1, 7})
-			time.Sleep(3 * time.Second)
+			pause(t.Context(), 3 * time.Second)
 		}
 		want(t, open(withoutRefunds).of(t, "c0"), []int{0, 1})
 	})
