@@ -195,7 +195,8 @@ func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []in
 	d := databaseOf(t.db)
 	var def definition
 	err = t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
-		if def, err = tx.current(t.tableRef); err != nil {
+		def, err = tx.current(t.tableRef)
+		if err != nil {
 			return err
 		}
 		changed, err := tx.hasLostRows(def.ref(t.name))
@@ -208,7 +209,8 @@ func (t *untypedTable) storeIndexes(ctx context.Context, at occasion) (work []in
 		for _, x := range t.indexes {
 			s := def.stored(x)
 			if s == nil {
-				if s, err = t.addIndex(tx, &def, x); err != nil {
+				s, err = t.addIndex(tx, &def, x)
+				if err != nil {
 					return err
 				}
 			}
@@ -267,7 +269,8 @@ func (t *untypedTable) completeIndexes(ctx context.Context, work []indexWork) er
 	d := databaseOf(t.db)
 	var def definition
 	err := t.buildStep(ctx, d.update, func(tx *Tx) (err error) {
-		if def, err = tx.current(t.tableRef); err != nil {
+		def, err = tx.current(t.tableRef)
+		if err != nil {
 			return err
 		}
 		changed := false
@@ -341,7 +344,8 @@ func (t *untypedTable) sweep(ctx context.Context, work []indexWork, revision uin
 			if err != nil {
 				return err
 			}
-			if more = page.next != nil; more {
+			more = page.next != nil
+			if more {
 				rest.From = txn.SameSlot(page.next, rest.From)
 			}
 		}
@@ -487,7 +491,8 @@ func (t *untypedTable) indexRows(ctx context.Context, w indexWork, keys [][]byte
 		var left error
 		attempts := 0
 		err := t.buildStep(ctx, d.update, func(tx *Tx) error {
-			if attempts++; attempts > 1 { // a smaller batch meets fewer writers
+			attempts++
+			if attempts > 1 { // a smaller batch meets fewer writers
 				size = max(size/2, 1)
 			}
 			batch, left = keys[:min(size, len(keys))], nil

@@ -109,7 +109,8 @@ func (t *untypedTable) queryIndex(tx *Tx, x *index, q indexQuery, yield func(ind
 			if keys.unique && len(rest) > 0 { // a pending row may have the same value
 				position = slices.Concat(entry, key[txn.PrefixLen:])
 			}
-			if yieldBefore(position); !more {
+			yieldBefore(position)
+			if !more {
 				return false
 			}
 			var r indexedRow
@@ -157,7 +158,8 @@ reopen:
 			case err != nil:
 				return nil, nil, err
 			case m.revision > r.Revision:
-				if r, err = t.revisedAt(tx, m); err != nil {
+				r, err = t.revisedAt(tx, m)
+				if err != nil {
 					return nil, nil, err
 				}
 				continue reopen
@@ -245,10 +247,12 @@ func (t *untypedTable) matchingRow(tx *Tx, x *index, q indexQuery, key []byte) (
 
 func (t *untypedTable) readIndexed(tx *Tx, key []byte) (r indexedRow, err error) {
 	r.key = key
-	if r.v, err = t.lookup(tx, key); err != nil || r.v == nil {
+	r.v, err = t.lookup(tx, key)
+	if err != nil || r.v == nil {
 		return r, err
 	}
-	if r.k, err = t.decodeKey(key); err != nil {
+	r.k, err = t.decodeKey(key)
+	if err != nil {
 		return r, tableError(t.name, err)
 	}
 	return r, nil

@@ -75,7 +75,8 @@ func (t *untypedTable) valuesOf(w txn.Write, v typedValue) (map[*index]indexValu
 	given := t.addressable(v).Addr().Interface()
 	values := make(map[*index]indexValue, len(t.indexes))
 	for _, x := range t.indexes {
-		if values[x], err = x.valueOf(k, given); err != nil {
+		values[x], err = x.valueOf(k, given)
+		if err != nil {
 			return nil, err
 		}
 		if again, err := x.valueOf(k, stored); err != nil || !bytes.Equal(again.bytes, values[x].bytes) {

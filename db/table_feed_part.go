@@ -129,7 +129,8 @@ func (r *partReader) read(ctx context.Context, mayLeave bool) (got reading, err 
 	}
 	r.setUnsettled(true)
 	if r.source != 0 {
-		if got, err = r.readFrom(ctx, 0); err == nil {
+		got, err = r.readFrom(ctx, 0)
+		if err == nil {
 			return got, nil
 		}
 	}

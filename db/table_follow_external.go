@@ -84,7 +84,8 @@ func (f *follower) poll(
 			return fmt.Errorf("%w: %v", errSnapshotLost, failure) // if it were wrapped, the view would run again
 		}
 		tried = true
-		if u, failure = f.pollVersions(tx, known, progress); failure == nil {
+		u, failure = f.pollVersions(tx, known, progress)
+		if failure == nil {
 			rows, failure = f.readUpdate(tx, known, u, progress)
 		}
 		return failure
@@ -100,7 +101,8 @@ func (f *follower) pollVersions(tx *Tx, known *knownVersions, progress func()) (
 	}
 	v := tx.parts[txn.MetaGroup].view.(*serverView) // use has read the mark
 	began := time.Now()
-	if u.digests, err = v.snapshot.Digests(tx.ctx, table); err != nil {
+	u.digests, err = v.snapshot.Digests(tx.ctx, table)
+	if err != nil {
 		return u, v.failed(tx.ctx, err)
 	}
 	u.cost = time.Since(began)

@@ -424,7 +424,8 @@ func TestSlowFollowerScans(t *testing.T) {
 		result := make(chan error)
 		go func() {
 			result <- table.Follow(t.Context(), func(changes []Change[string, int]) error {
-				if calls = append(calls, fmt.Sprint(changes)); len(calls) == 2 {
+				calls = append(calls, fmt.Sprint(changes))
+				if len(calls) == 2 {
 					return done
 				}
 				return resume.Wait(t.Context())
@@ -467,14 +468,16 @@ func TestJournalIsBounded(t *testing.T) {
 	key := make([]byte, 64<<10)
 	for range 2 * maxJournalBytes / len(key) {
 		all.add(all.all[id], key)
-		if fast = read("fast", fast.Next); !fast.Complete || len(fast.Keys) != 1 || all.bytes > maxJournalBytes {
+		fast = read("fast", fast.Next)
+		if !fast.Complete || len(fast.Keys) != 1 || all.bytes > maxJournalBytes {
 			t.Fatalf("complete %v, %d keys, %d bytes", fast.Complete, len(fast.Keys), all.bytes)
 		}
 	}
 	if read("slow", slow.Next).Complete {
 		t.Error("the slow reader was not told that it has missed keys")
 	}
-	if read("fast", fast.Next); all.bytes != 0 {
+	read("fast", fast.Next)
+	if all.bytes != 0 {
 		t.Errorf("%d bytes are kept after all have read", all.bytes)
 	}
 }
@@ -489,7 +492,8 @@ func TestFollowReturnsWhenTheDatabaseCloses(t *testing.T) {
 			time.AfterFunc(time.Second, func() { noError(t, d.Close()) })
 			return nil
 		})
-		if want(t, err, ErrClosed); calls != 1 {
+		want(t, err, ErrClosed)
+		if calls != 1 {
 			t.Errorf("%d calls for an empty table, want 1", calls)
 		}
 	})

@@ -221,10 +221,12 @@ func (t *historyTx) read(q check.Query) (rows []check.Row) {
 		return nil
 	}
 	for r, err := range t.rowsOf(q) {
-		if t.err = err; err != nil {
+		t.err = err
+		if err != nil {
 			return nil
 		}
-		if rows = append(rows, r.Value); len(rows) == q.Limit {
+		rows = append(rows, r.Value)
+		if len(rows) == q.Limit {
 			break
 		}
 	}

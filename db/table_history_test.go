@@ -472,7 +472,8 @@ func readIndexAudit(tx *Tx, table *Table[int, check.Row]) (*indexAudit, error) {
 		return nil, err
 	}
 	a := &indexAudit{table: table, indexes: def.Indexes, stored: map[string]string{}}
-	if a.lost, err = tx.hasLostRows(table.core.tableRef); err != nil {
+	a.lost, err = tx.hasLostRows(table.core.tableRef)
+	if err != nil {
 		return nil, err
 	}
 	for r, err := range table.All(tx, Range[int]{}) {

@@ -89,7 +89,8 @@ func (v *tableValues) rowsFor(schemas [][]byte) (*codec.Rows, error) {
 	history := make([]codec.Schema, len(schemas))
 	for i, data := range schemas {
 		var err error
-		if history[i], err = codec.ParseSchema(data); err != nil {
+		history[i], err = codec.ParseSchema(data)
+		if err != nil {
 			return nil, fmt.Errorf("schema number %d: %w", i, err)
 		}
 	}
@@ -203,7 +204,8 @@ func (t *untypedTable) checkSample(ctx context.Context, known *revised) error {
 		err = rows.CheckTerms(sample)
 	}
 	if err == nil && checkKeys {
-		if err = rows.CheckKeys(sample); err != nil {
+		err = rows.CheckKeys(sample)
+		if err != nil {
 			err = fmt.Errorf("%w; otherwise the change %s", err, needsVersion)
 		}
 	}

@@ -126,7 +126,8 @@ func (f *follower) run(ctx context.Context, follow func(context.Context) error) 
 	for {
 		var err error
 		if !clock.Now().Before(nextAudit) {
-			if err = f.suspectAll(following); err == nil {
+			err = f.suspectAll(following)
+			if err == nil {
 				nextAudit = clock.Now().Add(auditInterval)
 			}
 		}
@@ -203,7 +204,8 @@ func (f *follower) reconcile(ctx context.Context) (equal bool, err error) {
 	}
 	plan := f.planEdits(current)
 	if f.mayBeFull {
-		if plan, err = f.omitExcess(ctx, plan); err != nil {
+		plan, err = f.omitExcess(ctx, plan)
+		if err != nil {
 			return false, err
 		}
 	}

@@ -152,7 +152,8 @@ func (r *Rows) graft(term any, n node) (_ any, ok bool) {
 		if part == nil {
 			return nil, false
 		}
-		if *part, ok = r.graft(*part, child); !ok {
+		*part, ok = r.graft(*part, child)
+		if !ok {
 			return nil, false
 		}
 	}

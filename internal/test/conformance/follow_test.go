@@ -132,7 +132,8 @@ type pickyName struct{ text string }
 func (n pickyName) MarshalBinary() ([]byte, error) { return []byte(n.text), nil }
 
 func (n *pickyName) UnmarshalBinary(data []byte) error {
-	if n.text = string(data); strings.HasPrefix(n.text, "bad") && picky.Load() {
+	n.text = string(data)
+	if strings.HasPrefix(n.text, "bad") && picky.Load() {
 		return errors.New("unknown name")
 	}
 	return nil
