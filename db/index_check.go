@@ -3,8 +3,8 @@
 package db
 
 // Two functions that agree on all stored rows may still differ on new ones. So one function of an index leads: the one
-// whose executable has opened the table last. Any other function marks the rows that it indexes as unchecked. The leader
-// indexes those again, and logs a difference. If no leader does that, another function takes the lead.
+// whose executable has opened the table last. Any other function marks the rows that it indexes as unchecked. The
+// leader indexes those again, and logs a difference. If no leader does that, another function takes the lead.
 
 import (
 	"context"
