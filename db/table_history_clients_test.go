@@ -221,8 +221,8 @@ func (t *historyTx) read(q check.Query) (rows []check.Row) {
 		return nil
 	}
 	for r, err := range t.rowsOf(q) {
+		t.err = err
 		if err != nil {
-			t.err = err
 			return nil
 		}
 		rows = append(rows, r.Value)
