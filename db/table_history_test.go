@@ -425,7 +425,7 @@ func (h *tableHistory) auditMirrors() error {
 }
 
 // auditIndexes compares what is stored under each number of an index with the rows. With finished, the indexes of the
-// running build must be complete, and only a duplicate may be pending.
+// running build must be complete and checked, and only a duplicate may be pending.
 func (h *tableHistory) auditIndexes(finished bool) error {
 	p := h.programs[h.names[0]]
 	for order := range p.indexes { // only transactions start the work in the background
@@ -509,6 +509,9 @@ func (a *indexAudit) takeIndex(s storedIndex, finished bool) error {
 		order = buildRenamed.indexes[s.Name]
 	}
 	x, keys := Index(s.Name, func(_ int, r check.Row) (check.Value, bool) { return order.Of(r) }).x, a.table.core.keysOf(&s)
+	for k := 0; k < check.TableKeys && !finished; k++ { // the leading build has yet to check these, also if they are gone
+		delete(a.stored, string(keys.unchecked(a.table.at(k))))
+	}
 	for _, r := range a.rows {
 		value, err := x.valueOf(&r.Key, &r)
 		if err != nil {
