@@ -68,7 +68,7 @@ func convert[K, V, L, W any](ctx context.Context, db *DB, name string, f func(Ro
 		return err
 	}
 	from.core.bind(old)
-	if err := from.core.checkSource(ctx, d); err != nil { // the table stays in use
+	if err := from.core.checkSource(ctx, db); err != nil { // the table stays in use
 		return err
 	}
 	for wait := patience; ; wait *= 2 {
@@ -130,7 +130,7 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 			return err
 		}
 		if values := &from.core.values; values.typ != nil && values.metUnknown.Swap(false) { // written since the check
-			if err := from.core.checkSource(ctx, databaseOf(d)); err != nil {
+			if err := from.core.checkSource(ctx, d); err != nil {
 				return err
 			}
 		}

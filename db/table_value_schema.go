@@ -252,8 +252,9 @@ func errLost(paths []string) (err error) {
 
 // checkSource reads all rows of a table that admitSource has prepared, and returns an error for the first that does not
 // fit the value type. Schemas do not show all fields: see metUnknown.
-func (t *untypedTable) checkSource(ctx context.Context, d *database) error {
+func (t *untypedTable) checkSource(ctx context.Context, db *DB) error {
 	const pageRows = 4096
+	d := databaseOf(db)
 	if t.values.typ == nil {
 		return nil
 	}

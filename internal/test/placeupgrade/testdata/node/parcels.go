@@ -25,7 +25,7 @@ const carrierLimit = 4
 var (
 	// Both are set before the node serves requests.
 	database *db.DB
-	stock    *db.Table[string, string]
+	stock    *db.Table[string, Item]
 
 	parcels = place.Entities("parcel", newParcel, place.Transactional(), place.Shards(4), place.Idle(time.Second))
 	carrier = place.Shared("carrier", place.Limit(carrierLimit))
@@ -48,6 +48,7 @@ var (
 )
 
 func init() {
+	banyan.RegisterType[Item]("%item")
 	banyan.RegisterCall[Ship]("%ship")
 	banyan.RegisterCall[Label]("%label")
 	parts = append(parts, parcels, late, refill, shipment, service.Start(openStock))
@@ -93,9 +94,15 @@ func runRefill(ctx context.Context, o Order) error {
 	return err
 }
 
+// Item is a row of the stock. Both builds must read what the other has written.
+type Item struct {
+	IDs    []string
+	Counts map[string]int
+}
+
 func openStock(ctx context.Context, s *service.Service) (err error) {
 	database = s.DB
-	stock, err = db.NewTable[string, string](ctx, s.DB, "stock")
+	stock, err = db.NewTable[string, Item](ctx, s.DB, "stock")
 	return err
 }
 
@@ -115,7 +122,7 @@ func addStock(ctx context.Context, r *http.Request) (any, error) {
 			}
 		}
 		return errors.Join(
-			stock.Put(tx, o.ID, o.ID),
+			stock.Put(tx, o.ID, Item{IDs: []string{o.ID}, Counts: map[string]int{o.Key: 1}}),
 			place.Post(tx.Context(), accounts.Of(o.Key), Credit{o.ID}),
 			late.Enqueue(tx.Context(), o))
 	})
@@ -124,10 +131,8 @@ func addStock(ctx context.Context, r *http.Request) (any, error) {
 // readStock presents a row as the ledger "stock-ID".
 func readStock(ctx context.Context, key string) (ids []string, err error) {
 	err = database.View(ctx, func(tx *db.Tx) error {
-		id, found, err := stock.Lookup(tx, strings.TrimPrefix(key, "stock-"))
-		if found {
-			ids = []string{id}
-		}
+		item, err := stock.Get(tx, strings.TrimPrefix(key, "stock-"))
+		ids = item.IDs
 		return err
 	})
 	return ids, err
