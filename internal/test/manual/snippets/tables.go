@@ -16,8 +16,8 @@ import (
 )
 
 type Ticket struct {
-	Status string
-	Due    time.Time
+	Title, Status string
+	Due           time.Time
 }
 
 func record(self *banyan.Self, page string) error {
