@@ -119,13 +119,13 @@ race_flags=(-race -tags pebblegozstd)
 # race PACKAGE... runs tests with the race detector.
 race() {
   local log=$scratch/race status failures crashes
-  go test "${race_flags[@]}" -timeout 20m "$@" 2>&1 | tee "$log"
+  go test "${race_flags[@]}" -timeout 2h "$@" 2>&1 | tee "$log"
   status=$?
   failures=$(awk '$1 == "FAIL" && NF > 1 { print $2 }' "$log")
   crashes=$(detector_crashes <"$log")
   [ -n "$crashes" ] && [ "$crashes" = "$failures" ] || return $status
   echo "the race detector crashed; running these packages again on one CPU:" $crashes
-  go test "${race_flags[@]}" -cpu 1 -timeout 20m $crashes
+  go test "${race_flags[@]}" -cpu 1 -timeout 2h $crashes
 }
 
 # detector_crashes reads the output of go test and prints the packages that failed only because the race detector

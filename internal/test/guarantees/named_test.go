@@ -10,22 +10,35 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 )
 
-var runNamed = flag.Bool("named", false, "run TestNamedTestsPass, which takes minutes")
+var (
+	runNamed   = flag.Bool("named", false, "run TestNamedTestsPass, which takes minutes")
+	earlierRun = flag.String("after", "", "a `file` with the output of go test -json; what has passed there is not repeated")
+)
 
 // TestNamedTestsPass runs the named tests of each package. Since -run selects them, the slow ones run too.
 func TestNamedTestsPass(t *testing.T) {
 	if !*runNamed {
 		t.Skip("needs -named")
 	}
+	earlier := map[Test][]byte{}
+	if *earlierRun != "" {
+		events, err := os.ReadFile(*earlierRun)
+		if err != nil {
+			t.Fatal(err)
+		}
+		earlier = eventsByTest(events)
+	}
 	names := map[string][]string{}
 	for _, test := range readList(t).Tests {
-		if !test.IsDrill() {
+		if !test.IsDrill() && checkResults(earlier[test], []string{test.Name}) != nil {
 			names[test.Dir] = append(names[test.Dir], test.Name)
 		}
 	}
@@ -45,7 +58,35 @@ func TestNamedTestsPass(t *testing.T) {
 }
 
 // event is a line in the output of go test -json.
-type event struct{ Action, Test, Output string }
+type event struct{ Action, Package, Test, Output string }
+
+// eventsByTest splits the output of go test -json by test function.
+func eventsByTest(events []byte) map[Test][]byte {
+	const module = "github.com/banyan-go/banyan"
+	byTest := map[Test][]byte{}
+	for line := range bytes.Lines(events) {
+		var e event
+		if json.Unmarshal(line, &e) != nil {
+			continue // then its test runs again
+		}
+		test := Test{Dir: path.Join(".", strings.TrimPrefix(e.Package, module))}
+		test.Name, _, _ = strings.Cut(e.Test, "/")
+		byTest[test] = append(byTest[test], line...)
+	}
+	return byTest
+}
+
+func TestEarlierRunCountsOnlyForItsPackage(t *testing.T) {
+	earlier := eventsByTest([]byte(`{"Action":"pass","Package":"github.com/banyan-go/banyan/a","Test":"TestA"}
+{"Action":"pass","Package":"github.com/banyan-go/banyan","Test":"TestA"}
+{"Action":"skip","Package":"github.com/banyan-go/banyan/b","Test":"TestA/slow"}
+{"Action":"pass","Package":"github.com/banyan-go/banyan/b","Test":"TestA"}`))
+	for dir, want := range map[string]bool{"a": true, ".": true, "b": false, "c": false} {
+		if passed := checkResults(earlier[Test{dir, "TestA"}], []string{"TestA"}) == nil; passed != want {
+			t.Errorf("in %s, it counts as passed: %v", dir, passed)
+		}
+	}
+}
 
 // missedCrashPoint is why servicetest.EveryCrash skips a subtest when a run has fewer steps than the first one.
 const missedCrashPoint = "servicetest: the scenario did not reach this step again"
