@@ -37,13 +37,15 @@ type record struct {
 	system           bool    // it is the record of system messages
 	plumbing         bool    // one of Banyan's unexported types without a label, whose name means nothing to a user
 	ofPlace          bool    // see turn.Message
+	wraps            bool    // see message_wrapped.go
 	annotationOffset uintptr // casts only; in an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
 	// mayNeedServer is the same for the method IfExists.
 	mayNeedServer bool
 	// turnKey is the scheduler's key for the turns that this message begins; 0 if all types of server share the record.
-	turnKey sched.Key
+	turnKey      sched.Key
+	wrappedNames sync.Map // sched.Key to string, if wraps is set; there are only so many keys
 
 	wire      atomic.Pointer[wireName]  // set by registration, nil before
 	replyFits atomic.Bool               // the reply's type can come from other nodes
@@ -261,6 +263,7 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 	if labeled, ok := reflect.Zero(t).Interface().(turn.Labeled); ok && r.own {
 		r.name = labeled.MessageLabel()
 	}
+	r.wraps = r.own && t.Implements(reflect.TypeFor[turn.Wrapper]())
 	r.plumbing = r.own && t.Name() != "" && unicode.IsLower(rune(t.Name()[0])) && r.name == t.String()
 	r.ofPlace = t.PkgPath() == "github.com/banyan-go/banyan/place"
 	r.audited = t.Implements(reflect.TypeFor[audit.Request]())

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -117,8 +116,8 @@ func WithMaxProcesses(n int) Option { return option(func(c *config) { c.maxProce
 // WithCallTimeout sets the deadline of calls whose context has none; 5 s by default.
 func WithCallTimeout(d time.Duration) Option { return option(func(c *config) { c.callTimeout = d }) }
 
-// WithWorkers sets how many CPUs handlers may keep busy, up to 65,535; GOMAXPROCS by default. Handlers that are blocked do
-// not count, so I/O needs no higher value.
+// WithWorkers sets how many CPUs handlers may keep busy, up to 65,535. By default the node follows GOMAXPROCS, also when
+// that changes. Handlers that are blocked do not count, so I/O needs no higher value.
 func WithWorkers(n int) Option { return option(func(c *config) { c.workers = n }) }
 
 // Start starts a node. Its name is like shop@host; without a transport any name will do.
@@ -128,7 +127,7 @@ func Start(name string, opts ...Option) (*Node, error) {
 	}
 	c := config{
 		limits: Limits{}.withDefaults(), queueBudget: 1 << 30, maxProcesses: 16 << 20,
-		callTimeout: 5 * time.Second, workers: runtime.GOMAXPROCS(0), grace: 5 * time.Second,
+		callTimeout: 5 * time.Second, grace: 5 * time.Second,
 	}
 	for _, o := range opts {
 		o.set(&c)

@@ -180,7 +180,7 @@ func (n *Node) Mailbox(pid PID, most int) (list []Queued) {
 	defer p.mu.Unlock()
 	add := func(e *envelope) {
 		if e.rec != nil && len(list) < most {
-			list = append(list, Queued{e.rec.typeName(e), int(e.size)})
+			list = append(list, Queued{e.queuedType(), int(e.size)})
 		}
 	}
 	if b := p.inner; b != nil && p.plain == nil { // it stays as it is while mu is held

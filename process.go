@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"unsafe"
@@ -172,15 +173,17 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 					p.finish()
 					return false
 				}
-				if total >= quantum || enough || c.Lost() {
+				e := &b.env[b.pos]
+				if e.rec == nil {
+					b.pos++
+					continue
+				}
+				p.setKey(e)
+				if total >= quantum || enough || c.Lost() || !c.Continues() {
 					p.settle(c, n)
 					return true
 				}
-				e := &b.env[b.pos]
 				b.pos++
-				if e.rec == nil {
-					continue
-				}
 				n++
 				total++
 				p.handle1(e)
@@ -209,6 +212,10 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			p.account(n)
 			n = 0
 		}
+		next := p.nextQueued()
+		if next != nil {
+			p.setKey(next)
+		}
 		switch {
 		case p.exit != nil || p.dead.leaving():
 			p.mu.Unlock()
@@ -218,7 +225,7 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			}
 			p.finish()
 			return false
-		case (total >= quantum || enough) && (p.firstState == firstFull || p.outer != nil):
+		case next != nil && (total >= quantum || enough || !c.Continues()):
 			p.settled(c)
 			p.mu.Unlock()
 			b.free()
@@ -262,6 +269,17 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 	}
 }
 
+// nextQueued returns the oldest envelope that the runner has not taken, or nil. With mu held.
+func (p *Self) nextQueued() *envelope {
+	switch {
+	case p.firstState == firstFull:
+		return &p.first
+	case p.outer != nil && len(p.outer.env) > 0:
+		return &p.outer.env[0]
+	}
+	return nil
+}
+
 // A server lets go of the messages of a batch that it has handled each time they may take that much.
 const (
 	maxHeld  = 64 << 10
@@ -293,6 +311,17 @@ func (p *Self) handle1(e *envelope) {
 	}
 	if p.hasTurn {
 		p.endTurnContext()
+	}
+	p.checkThread()
+}
+
+var errThreadLocked = errors.New("banyan: a handler or constructor has returned with its thread locked: " +
+	"call runtime.UnlockOSThread, or use banyan.Go for a process that keeps its thread")
+
+// checkThread stops a server whose code has left its thread locked. It may expect that thread in its next turn.
+func (p *Self) checkThread() {
+	if sched.DiscardLockedThread() && !p.stopped {
+		p.stopped, p.stopWhy = true, errThreadLocked
 	}
 }
 

@@ -84,19 +84,28 @@ func plainKey(f reflect.Value) sched.Key {
 	return key.(sched.Key)
 }
 
-// schedule marks the process as scheduled, for a message of rec, or for a signal if rec is nil. It reports whether the
+// schedule marks the process as scheduled, for the message in e, or for a signal if e is nil. It reports whether the
 // process was idle, in which case the caller must wake it. With mu held.
-func (p *Self) schedule(rec *record) (wake bool) {
+func (p *Self) schedule(e *envelope) (wake bool) {
 	if p.scheduled {
 		return false
 	}
 	p.scheduled = true
-	if rec != nil && rec.turnKey != 0 {
-		sched.SetKey(&p.Task, rec.turnKey)
-	} else {
-		sched.SetKey(&p.Task, p.kind.otherKey)
-	}
+	p.setKey(e)
 	return true
+}
+
+// setKey makes the process wait with those that handle a message like the one in e, which may be nil.
+func (p *Self) setKey(e *envelope) {
+	key := p.kind.otherKey
+	switch {
+	case e == nil || e.rec == nil || e.rec.turnKey == 0:
+	case e.rec.wraps:
+		key = e.wrappedKey()
+	default:
+		key = e.rec.turnKey
+	}
+	sched.SetKey(&p.Task, key)
 }
 
 // label makes the profiler count what the coroutine does for this kind. It costs nothing while the kind stays the same.

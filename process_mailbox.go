@@ -74,7 +74,7 @@ func (p *Self) put(e *envelope, force bool) (wake, crowded bool, err error) {
 		p.node.overflow(p)
 		return false, false, err
 	}
-	wake = p.schedule(e.rec)
+	wake = p.schedule(e)
 	p.mu.Unlock()
 	pausepoint.Here("mailbox: message queued, process not woken")
 	return wake, n > manyQueued, nil

@@ -585,7 +585,7 @@ func (p *Self) informEnvelope(e envelope) {
 		p.outer.env = append(p.outer.env, e)
 	}
 	p.stats.in++
-	wake := p.schedule(e.rec)
+	wake := p.schedule(&e)
 	p.mu.Unlock()
 	if wake {
 		p.wake(nil, false)

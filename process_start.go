@@ -324,6 +324,7 @@ func (p *Self) runStart() bool {
 	if p.hasTurn { // the first message's handler has a context of its own
 		p.endTurnContext()
 	}
+	p.checkThread()
 	if p.dead.Load() {
 		err = p.exitReason()
 	}

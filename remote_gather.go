@@ -159,7 +159,7 @@ func (p *Self) putAll(list []envelope, flowControl bool) (wake bool, dropped int
 		}
 	}
 	if dropped < len(list) {
-		wake = p.schedule(list[0].rec)
+		wake = p.schedule(&list[0])
 	}
 	p.mu.Unlock()
 	return wake, dropped, err

@@ -331,5 +331,5 @@ func callFrom(l *remoteNode, b *Body, q *Self) envelope {
 	}
 	c.load = Load{}
 	c.asks, c.stamp, c.note = b.Asks, b.Stamp, q.annotate(rec, carry.Set(b.Carried))
-	return envelope{rec: rec, ptr: unsafe.Pointer(c), gen: gen, size: uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31)) + uint32(len(b.Carried))}
+	return callEnvelope(c, gen, uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31))+uint32(len(b.Carried)))
 }

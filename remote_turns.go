@@ -173,7 +173,7 @@ func (p *Self) runOn(t *Turns) {
 	t.pace.Store(nil)
 	pp.turns = nil
 	pp.g.Store(0) // the goroutine lives on
-	if !goid.Unlocked() {
+	if goid.Locked() {
 		t.g.Dismiss() // but not for long: it can run no turns, and its thread is to end with it
 	}
 }

@@ -61,7 +61,7 @@ type constructor struct {
 	state       reflect.Type
 	spawn       func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
 	tickMessage func(number uint64) banyan.Message
-	tickAfter   func(*banyan.Self, time.Duration, uint64) *banyan.Timer
+	tickAfter   func(*banyan.Self, time.Duration, uint64, string) *banyan.Timer
 	castType    func(stored string) *reminderType
 	// spawnBlank is spawn without the user's constructor, which construct runs in an existing process.
 	spawnBlank func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)

@@ -22,7 +22,7 @@ type insertedEvent struct {
 }
 
 func tickMessage[S any](number uint64) banyan.Message {
-	m, _ := banyan.NewMessage[S](reminderTick[S]{number}) // a number can always be copied
+	m, _ := banyan.NewMessage[S](reminderTick[S]{Number: number}) // a number can always be copied
 	return m
 }
 

@@ -277,6 +277,8 @@ type handoff[S any] postHandoff
 
 func (handoff[S]) MessageLabel() string { return "stored cast" }
 
+func (h handoff[S]) WrappedName() string { return h.Post.Name }
+
 // Cast runs the handler. If that fails, the outbox's first attempt gets the error: see unansweredPosts.
 func (h handoff[S]) Cast(state S, self *banyan.Self) error {
 	a := activationOf(self)

@@ -92,6 +92,8 @@ type delivery[S any] struct{ Post postCall }
 
 func (delivery[S]) MessageLabel() string { return "post" }
 
+func (m delivery[S]) WrappedName() string { return m.Post.Name }
+
 // deliverer sends a delivery to the process of a declaration with the given key. isNew is false for a repeat.
 type deliverer func(ctx context.Context, key string, m postCall, timeout time.Duration) (isNew bool, _ error)
 

@@ -65,11 +65,16 @@ func (s *reminderSet) restore(stored []store.Reminder) {
 type ofProcess interface{ ofProcess() }
 
 // reminderTick is the cast of the timer. A state machine that postpones a reminder keeps this cast, and runs it again.
-type reminderTick[S any] struct{ Number uint64 }
+type reminderTick[S any] struct {
+	Number  uint64
+	Message string // of the reminder that was next when the timer was set
+}
 
 func (reminderTick[S]) ofProcess() {}
 
 func (reminderTick[S]) MessageLabel() string { return "reminder" }
+
+func (m reminderTick[S]) WrappedName() string { return m.Message }
 
 func (m reminderTick[S]) Cast(_ S, self *banyan.Self) error {
 	if a := activationOf(self); a != nil {
@@ -78,8 +83,8 @@ func (m reminderTick[S]) Cast(_ S, self *banyan.Self) error {
 	return nil
 }
 
-func tickAfter[S any](self *banyan.Self, d time.Duration, number uint64) *banyan.Timer {
-	return banyan.CastAfter[S](self, d, reminderTick[S]{number})
+func tickAfter[S any](self *banyan.Self, d time.Duration, number uint64, message string) *banyan.Timer {
+	return banyan.CastAfter[S](self, d, reminderTick[S]{number, message})
 }
 
 // nextReminder returns the index of the reminder that fires next, and its time. It is -1 if there is none. Of those
@@ -122,9 +127,9 @@ func (s *reminderSet) arm() {
 		s.timer.Stop()
 		s.timer = nil
 	}
-	if _, wait, ok := a.nextReminder(s.firingFor(0)); ok && a.opening == nil {
+	if r, wait, ok := a.nextReminder(s.firingFor(0)); ok && a.opening == nil {
 		s.ticks++
-		s.timer = a.d.tickAfter(a.self, max(wait, s.pause()), s.ticks)
+		s.timer = a.d.tickAfter(a.self, max(wait, s.pause()), s.ticks, r.Message)
 	}
 }
 

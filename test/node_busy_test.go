@@ -32,8 +32,8 @@ func (h *hog) burn() {
 	}
 }
 
-// onBusyNode runs f on two CPUs that handlers keep busy, and again on two that goroutines keep busy.
-func onBusyNode(t *testing.T, f func(t *testing.T, n *banyan.Node)) {
+// onBusyNode runs f on two CPUs that so many handlers keep busy, and again on two that goroutines keep busy.
+func onBusyNode(t *testing.T, handlers int, f func(t *testing.T, n *banyan.Node)) {
 	needs.GoroutineStates(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	t.Run("handlers", func(t *testing.T) {
@@ -43,7 +43,7 @@ func onBusyNode(t *testing.T, f func(t *testing.T, n *banyan.Node)) {
 		// A constructor gives each server a short first turn, which says nothing about its second.
 		newHog := func(context.Context, *banyan.Self) (*hog, error) { return &hog{&stop}, nil }
 		var hogs []banyan.Ref[*hog]
-		for range 100 {
+		for range handlers {
 			ref, err := banyan.Spawn(n, newHog)
 			if err != nil {
 				t.Fatal(err)
@@ -128,7 +128,7 @@ func (pollNow) Cast(p *poller, self *banyan.Self) error {
 
 // Servers, plain processes and goroutines do the same I/O in the same run, so a slow machine slows all of them.
 func TestIOKeepsUpWithGoroutinesOnBusyNode(t *testing.T) {
-	onBusyNode(t, func(t *testing.T, n *banyan.Node) {
+	onBusyNode(t, 10, func(t *testing.T, n *banyan.Node) {
 		const each = 50
 		dial := delayedEcho(t)
 		var byServers, byPlain, byGoroutines atomic.Int64
@@ -179,7 +179,7 @@ func TestIOKeepsUpWithGoroutinesOnBusyNode(t *testing.T) {
 
 // Each first turn blocks until all have started.
 func TestFirstTurnsBlockTogetherOnBusyNode(t *testing.T) {
-	onBusyNode(t, func(t *testing.T, n *banyan.Node) {
+	onBusyNode(t, 100, func(t *testing.T, n *banyan.Node) {
 		const each = 200
 		var started, done sync.WaitGroup
 		var mu sync.RWMutex

@@ -6,11 +6,12 @@
 // public goroutine ID, so on amd64 and arm64 ID reads the register that Go's assembler guide reserves for the current
 // goroutine.
 //
-// Go promises neither the layout of a goroutine's record nor that a goroutine may take another's place in iter.Pull. A
-// caller that runs its callee's turn needs both, so [Unlocked] is false except on Go versions for which they are tested.
+// Go does not promise that a goroutine may take another's place in iter.Pull. A caller that runs its callee's turn needs
+// that, so [Tested] is false except on the Go versions for which it is tested.
 //
-// The scheduler must know whether a handler is blocked or computes. [StateOf] reads that from the goroutine's record.
-// It only reads, so it is enabled on every version of Go on which a self-test finds the status.
+// The scheduler asks whether a handler is blocked or computes, and whether it has locked its thread. [StateOf] and
+// [Locked] read that from the goroutine's record. They only read, so they are enabled on every version of Go on which a
+// self-test finds the fields.
 //
-// The build tag banyan_portable turns all of this off. ID then parses a stack trace, which takes microseconds.
+// The build tag banyan_portable turns all of this off. ID and Locked then parse a stack trace, which takes microseconds.
 package goid

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Raise the version here, in locked_other.go and in .ci/nightly. Then run: bash .ci/nightly go
-
-//go:build (amd64 || arm64) && !banyan_portable && !go1.28
+//go:build (amd64 || arm64) && !banyan_portable
 
 package goid
 
@@ -11,18 +9,20 @@ import (
 	"sync"
 )
 
-// Tested reports whether this build may rely on internals of the Go runtime.
-const Tested = true
-
 // lockedAt is where the runtime keeps the thread that a goroutine is locked to; 0: it was not found.
 var lockedAt uintptr
 
-// Prepare must be called before Unlocked.
+// Prepare must be called before Locked and StateOf.
 var Prepare = sync.OnceFunc(func() { lockedAt = findLocked() })
 
-// Unlocked reports whether the current goroutine is surely not locked to its thread, by runtime.LockOSThread or
-// because C has called it. False where that cannot be told.
-func Unlocked() bool { return lockedAt != 0 && word(lockedAt) == 0 }
+// Locked reports whether the current goroutine is locked to its thread, by runtime.LockOSThread or because C has
+// called it.
+func Locked() bool {
+	if lockedAt == 0 {
+		return lockedInTrace()
+	}
+	return word(lockedAt) != 0
+}
 
 // word reads from the runtime's record of the current goroutine.
 func word(offset uintptr) uintptr { return peek(ID() + offset) }

@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build (!amd64 && !arm64) || banyan_portable || go1.28
+//go:build (!amd64 && !arm64) || banyan_portable
 
 package goid
 
-// Tested reports whether this build may rely on internals of the Go runtime.
-const Tested = false
-
-// Prepare must be called before Unlocked.
+// Prepare must be called before Locked and StateOf.
 func Prepare() {}
 
-// Unlocked is false: it cannot be told.
-func Unlocked() bool { return false }
+// Locked reports whether the current goroutine is locked to its thread, by runtime.LockOSThread or because C has
+// called it.
+func Locked() bool { return lockedInTrace() }

@@ -3,34 +3,31 @@
 package goid
 
 import (
+	"context"
 	"runtime"
+	"runtime/pprof"
+	"sync"
 	"testing"
 )
 
-func TestUnlockedTellsLockedGoroutines(t *testing.T) {
-	if !Tested {
-		t.Skip("this build does not read the runtime's records")
-	}
+func TestLocked(t *testing.T) {
 	Prepare()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if !Unlocked() {
-			t.Error("a new goroutine is said to be locked")
+	check := func(when string, want bool) {
+		if got, inTrace := Locked(), lockedInTrace(); got != want || inTrace != want {
+			t.Errorf("%s: Locked is %v, and the trace says %v", when, got, inTrace)
 		}
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		pprof.SetGoroutineLabels(pprof.WithLabels(context.Background(), pprof.Labels("name", "locked to thread")))
+		check("at first", false)
 		runtime.LockOSThread()
 		runtime.LockOSThread()
-		if Unlocked() {
-			t.Error("a locked goroutine is said to be free")
-		}
+		check("locked twice", true)
 		runtime.UnlockOSThread()
-		if Unlocked() {
-			t.Error("a goroutine that is still locked is said to be free")
-		}
+		check("unlocked once", true)
 		runtime.UnlockOSThread()
-		if !Unlocked() {
-			t.Error("a goroutine that was unlocked is said to be locked")
-		}
-	}()
-	<-ended
+		check("unlocked twice", false)
+	})
+	wg.Wait()
 }

@@ -6,11 +6,10 @@ package goid
 type State uint8
 
 const (
-	Unknown   State = iota // this build cannot read states
-	Blocked                // waits for a socket, channel, lock or timer
-	Contended              // waits for a semaphore of the runtime: that of a shared file or socket, or of the garbage collector
-	InSyscall              // is in a system call or in C, and occupies a thread
+	Unknown   State = iota // this build cannot read states, or does not know this one
+	Blocked                // waits for a socket, channel, lock or timer, or for the garbage collector
+	OnThread               // is in a system call or in C, or is blocked and locked: it occupies a thread
 	Runnable               // has been woken, and waits for a CPU
 	Running                // has a CPU
-	Preempted              // has used up its time slice, or waits for the garbage collector, or has been woken by it
+	Preempted              // has used up its time slice; the garbage collector may turn that into Runnable
 )

@@ -17,7 +17,7 @@ func TestStateOfSystemCall(t *testing.T) {
 	}
 	defer syscall.Close(pipe[0])
 	var wg sync.WaitGroup
-	await(t, start(&wg, func() { _, _ = syscall.Read(pipe[0], make([]byte, 1)) }), InSyscall)
+	await(t, start(&wg, func() { _, _ = syscall.Read(pipe[0], make([]byte, 1)) }), OnThread)
 	syscall.Close(pipe[1])
 	wg.Wait()
 }

@@ -5,8 +5,10 @@
 package goid
 
 import (
+	"io"
 	"net"
 	"runtime"
+	"runtime/pprof"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -49,68 +51,36 @@ func TestStateOfBlockedGoroutines(t *testing.T) {
 	release := make(chan struct{})
 	await(t, start(&wg, func() { <-release }), Blocked)
 	await(t, start(&wg, mu.Lock), Blocked)
-	await(t, start(&wg, func() { _, _ = listener.Accept() }), Blocked)
+	for range 2 { // the second waits for the first
+		await(t, start(&wg, func() { _, _ = listener.Accept() }), Blocked)
+	}
 	close(release)
 	mu.Unlock()
 	listener.Close()
 	wg.Wait()
 }
 
-// Of two goroutines that accept on one listener, one waits for the other.
-func TestStateOfContendedGoroutine(t *testing.T) {
-	if !knownLayout().reasons {
-		t.Fatal("the reasons for waits have changed: compare state_asm.go with the runtime's runtime2.go")
-	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
+// A blocked goroutine that is locked keeps its thread.
+func TestStateOfLockedGoroutine(t *testing.T) {
+	Prepare()
+	var wg sync.WaitGroup
+	release := make(chan struct{})
+	await(t, start(&wg, func() {
+		runtime.LockOSThread()
+		<-release
+	}), OnThread)
+	close(release)
+	wg.Wait()
+}
+
+// The leak profile gives a goroutine a status that older versions of Go do not have.
+func TestStateOfLeakedGoroutine(t *testing.T) {
+	id := start(new(sync.WaitGroup), func() { <-make(chan struct{}) })
+	await(t, id, Blocked)
+	if err := pprof.Lookup("goroutineleak").WriteTo(io.Discard, 0); err != nil {
 		t.Fatal(err)
 	}
-	var wg sync.WaitGroup
-	accept := func() { _, _ = listener.Accept() }
-	await(t, start(&wg, accept), Blocked)
-	await(t, start(&wg, accept), Contended)
-	listener.Close()
-	wg.Wait()
-}
-
-// A goroutine that only collects garbage waits for the collector, which counts as computing.
-func TestStateOfCollectingGoroutine(t *testing.T) {
-	var wg sync.WaitGroup
-	var stop atomic.Bool
-	id := start(&wg, func() {
-		for !stop.Load() {
-			runtime.GC()
-		}
-	})
-	for status(id, knownLayout().status) != statusWaiting || StateOf(id) != Preempted {
-		runtime.Gosched()
-	}
-	stop.Store(true)
-	wg.Wait()
-}
-
-// A goroutine that the collector has woken still counts as computing while it waits for a CPU.
-func TestStateOfGoroutineThatTheCollectorHasWoken(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	var wg sync.WaitGroup
-	var stop atomic.Bool
-	id := start(&wg, func() {
-		for !stop.Load() {
-			runtime.GC()
-			runtime.Gosched()
-		}
-	})
-	woken := func() bool {
-		return status(id, knownLayout().status) == statusRunnable && peek(id+stackGuardOffset) != stackPreempt
-	}
-	for end := time.Now().Add(time.Minute); !woken() || StateOf(id) != Preempted; runtime.Gosched() {
-		if time.Now().After(end) {
-			t.Error("it never counted as preempted")
-			break
-		}
-	}
-	stop.Store(true)
-	wg.Wait()
+	await(t, id, Unknown)
 }
 
 // On one CPU, a goroutine that the test can observe does not run.

@@ -6,14 +6,14 @@
 // part through [Plain]. Go has no priorities, so each runnable turn delays the node's connections, heartbeats and
 // timers. A blocked turn delays nothing, and is not bounded.
 //
-//	s := sched.New(runtime.GOMAXPROCS(0), turn) // turn(task, coro) does the work
-//	sched.SetKey(&owner.Task, key)              // which code the turn runs
-//	s.Ready(&owner.Task, nil)                   // from anywhere; once until its turn begins
+//	s := sched.New(0, turn)        // turn(task, coro) does the work
+//	sched.SetKey(&owner.Task, key) // which code the turn runs
+//	s.Ready(&owner.Task, nil)      // from anywhere; once until its turn begins
 //	s.Close()
 //
 // # Short turns run on tokens
 //
-// There is one token for each CPU. A token has a LIFO slot, a queue and one holder (token.go).
+// There is one token for each CPU (resize.go). A token has a LIFO slot, a queue and one holder (token.go).
 //
 //   - A worker runs turns inside a coroutine (worker.go). A turn that waits for another task calls [Coro.Park], and
 //     the worker continues with another coroutine.
@@ -29,7 +29,8 @@
 // are short again.
 //
 // The monitor reads the state of each detached turn's goroutine (watch.go). A pure function turns these observations
-// into the limit (limit.go): all blocked turns, plus as many runnable ones as the CPUs can soon finish.
+// into the limit (limit.go): all blocked turns, plus as many runnable ones as the CPUs can soon finish. Aging adds
+// turns, so that a wrong estimate costs little (aging.go).
 //
 // # Concurrency
 //

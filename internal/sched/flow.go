@@ -47,11 +47,13 @@ type flow struct {
 	queue     list            // ready tasks
 	turns     []*detachedTurn // in progress
 	limit     int             // of len(turns), for new turns; at least 1
+	extra     int             // turns beyond limit, and beyond the bound on fresh turns: see aging.go
 	fresh     []*detachedTurn // the fresh turns, and some that no longer are
-	computing bool            // a turn computes for long: the flow stays slow, or more of them could start on tokens
+	lasting   bool            // turns are heavy or have just blocked: the flow stays slow, or more of them could start on tokens
 	expensive bool            // a turn costs more than longTurn
 
 	started, finished int // turns since the last observation
+	heavyEnds         heavyEnds
 
 	limiter    limiter // monitor only
 	observedAt int64   // monitor only
@@ -65,10 +67,10 @@ type detachedTurn struct {
 	created  int64       // when it was started or detached
 	starting atomic.Bool // its runner has not called begin
 	finished bool        // guarded by Scheduler.mu
-	overdue  atomic.Bool // the monitor no longer counts it
 	began    int64       // set by begin, or by the monitor that has detached it
 	taken    bool        // the monitor has detached it
 	computed atomic.Bool // the monitor has seen it compute for long
+	blocked  atomic.Bool // the monitor has seen it block
 	history  history     // monitor only
 }
 
@@ -102,16 +104,19 @@ func (s *Scheduler) startsDetached(t *Task, f *flow) bool {
 	if f.score.Load() == 0 {
 		return false
 	}
+	if t.parked != nil && t.parked.why == whyWoke { // its turn is still in the flow, and may be what fills the limit
+		return false
+	}
 	// On a token, a producer alternates with its consumer. Detached, it runs in parallel, contends for the mailbox,
 	// never fills it, and so stays detached. The exception ends before it could break the limit.
-	return t.parked == nil || !t.parked.Throttled || int(f.count.Load()) >= len(s.tokens)
+	return t.parked == nil || !t.parked.Throttled || int(f.count.Load()) >= s.cpus()
 }
 
 func (s *Scheduler) flowLocked(id flowID) *flow {
 	f := s.flowByID[id].Load()
 	if f == nil {
-		f = &flow{limit: len(s.tokens), observedAt: s.Now() - int64(tick)}
-		f.limiter = newLimiter(len(s.tokens), id&computedBit != 0)
+		f = &flow{limit: s.cpus(), observedAt: s.Now() - int64(tick)}
+		f.limiter = newLimiter(s.cpus(), id&computedBit != 0)
 		s.flows = append(s.flows, f)
 		s.flowByID[id].Store(f)
 	}
@@ -121,17 +126,17 @@ func (s *Scheduler) flowLocked(id flowID) *flow {
 // addScoreLocked changes the score of f within its bounds.
 func (f *flow) addScoreLocked(d time.Duration) {
 	var least time.Duration
-	if f.computing {
+	if f.lasting {
 		least = shortTurn
 	}
 	score := time.Duration(f.score.Load()) + d
 	f.score.Store(int64(min(max(score, least), maxScore)))
 }
 
-// noteLasted records that a turn of t has lasted on a token before the monitor noticed.
-func (s *Scheduler) noteLasted(t *Task, took time.Duration) {
+// noteLasted records that a turn has lasted on a token before the monitor noticed.
+func (s *Scheduler) noteLasted(id flowID, took time.Duration) {
 	s.mu.Lock()
-	s.flowLocked(t.flow).addScoreLocked(took)
+	s.flowLocked(id).addScoreLocked(took)
 	s.mu.Unlock()
 }
 
@@ -167,7 +172,7 @@ func (d *detachedTurn) state() (state goid.State, begun bool) {
 
 // staleLocked reports whether the turn is no longer fresh.
 func (d *detachedTurn) staleLocked() bool {
-	if d.finished || d.overdue.Load() {
+	if d.finished {
 		return true
 	}
 	state, begun := d.state()
@@ -176,10 +181,10 @@ func (d *detachedTurn) staleLocked() bool {
 
 // mayStartLocked reports whether a task of f waits whose turn may start.
 func (s *Scheduler) mayStartLocked(f *flow) bool {
-	if f.queue.n == 0 || len(f.turns) >= f.limit {
+	if f.queue.n == 0 || len(f.turns) >= f.limit+f.extra {
 		return false
 	}
-	most := freshPerToken * len(s.tokens)
+	most := freshPerToken*s.cpus() + f.extra
 	if len(f.fresh) >= most {
 		f.fresh = slices.DeleteFunc(f.fresh, (*detachedTurn).staleLocked)
 	}
@@ -225,6 +230,9 @@ func (s *Scheduler) returnToTokensLocked(f *flow) {
 func (f *flow) addLocked(d *detachedTurn) {
 	d.flow, d.index = f, len(f.turns)
 	f.turns = append(f.turns, d)
+	if len(f.fresh) > 2*len(f.turns) {
+		f.fresh = slices.DeleteFunc(f.fresh, func(d *detachedTurn) bool { return d.finished })
+	}
 	if !d.taken {
 		f.fresh = append(f.fresh, d)
 	}
@@ -253,8 +261,32 @@ func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
 	return t.ended(lasted, lasted && d.computed.Load())
 }
 
-// finishLocked removes the detached turn of r from its flow, and returns the flow. The caller must dispatch it.
+// finishLocked ends the detached turn of r, and returns its flow. The caller must dispatch that.
 func (s *Scheduler) finishLocked(r *runner) *flow {
+	d := r.detached.Load()
+	s.accountLocked(d)
+	r.removeLocked()
+	return d.flow
+}
+
+// accountLocked lets a flow learn from a turn that has returned or parked, and returns its duration.
+func (s *Scheduler) accountLocked(d *detachedTurn) (took time.Duration) {
+	f, now := d.flow, s.refresh()
+	took = time.Duration(now - d.began)
+	f.finished++
+	if took > longTurn {
+		f.addScoreLocked(took)
+	} else {
+		f.addScoreLocked(-max(took, shortTurn))
+	}
+	if wasHeavy(took, d.computed.Load(), d.blocked.Load(), f.expensive) {
+		f.heavyEnds.add(stampOf(now), took, s.cpus())
+	}
+	return took
+}
+
+// removeLocked gives up the runner's place in its flow.
+func (r *runner) removeLocked() {
 	r.holding = false
 	d := r.detached.Swap(nil)
 	d.finished = true
@@ -265,19 +297,25 @@ func (s *Scheduler) finishLocked(r *runner) *flow {
 	f.turns[last] = nil
 	f.turns = f.turns[:last]
 	f.count.Add(-1)
-	f.finished++
-	if took := time.Duration(s.refresh() - d.began); took > longTurn {
-		f.addScoreLocked(took)
-	} else {
-		f.addScoreLocked(-max(took, shortTurn))
-	}
-	return f
 }
 
 // finish ends the detached turn of a runner that takes no further turn of the flow.
 func (s *Scheduler) finish(r *runner) {
 	s.mu.Lock()
 	s.dispatchLocked(s.finishLocked(r))
+}
+
+// takeProgressLocked returns the progress of f since the last call.
+func (f *flow) takeProgressLocked(now stamp) progress {
+	p := progress{Started: f.started, Finished: f.finished, HeavyTook: f.heavyEnds.took}
+	f.started, f.finished = 0, 0
+	readyAt := now
+	if first := f.queue.head; first != nil {
+		readyAt = first.readyAt
+	}
+	p.Waited = now.since(readyAt)
+	p.Overtakers = f.heavyEnds.after(readyAt)
+	return p
 }
 
 // flowChanged makes the monitor observe the flows.

@@ -38,7 +38,7 @@ var starters = map[string]func(s *Scheduler, key Key, f func()){
 }
 
 // Handlers that never return use all CPUs, and more of them wait. Turns with another key all start, although each
-// blocks until the last has started. Those that compute stay few.
+// blocks until the last has started. Those that compute stay bounded.
 func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 	needs.GoroutineStates(t)
 	for name, start := range starters {
@@ -68,7 +68,7 @@ func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 				})
 			}
 			started.Wait()
-			if n := computing.Load(); n > 20*tokens {
+			if n := computing.Load(); int(n) > mostOverdue(tokens)+tokens {
 				t.Errorf("%d turns compute", n)
 			}
 			stop.Store(true)
@@ -104,17 +104,17 @@ func TestFreshTurnsAreBounded(t *testing.T) {
 	for computing.Load() < freshPerToken*tokens {
 		runtime.Gosched()
 	}
-	if n := s.detachedTurns(); n > 3*freshPerToken*tokens {
+	if n := s.detachedTurns(); n > mostOverdue(tokens)+freshPerToken*tokens {
 		t.Errorf("%d turns have started", n)
 	}
 	stop.Store(true)
 	all.Wait()
 }
 
-// A turn that waits for the garbage collector is not blocked.
+// Turns that wait for the garbage collector look blocked, and still stay bounded.
 //
-// The start of a collection is an exception: new turns wait for it on a semaphore, like the readers of a shared socket.
-// If the system pauses the thread that holds it, more turns start for as long as that lasts. So the median counts.
+// If the system pauses the thread that starts a collection, more turns start for as long as that lasts. So the median
+// counts.
 func TestAllocatingTurnsAreBounded(t *testing.T) {
 	needs.GoroutineStates(t)
 	counts := make([]int32, 7)
@@ -122,7 +122,7 @@ func TestAllocatingTurnsAreBounded(t *testing.T) {
 		counts[i] = startAllocatingTurns()
 	}
 	slices.Sort(counts)
-	if counts[len(counts)/2] > 30 {
+	if int(counts[len(counts)/2]) > 2*mostOverdue(2) { // about half of them wait at any time
 		t.Errorf("too many turns compute: %v", counts)
 	}
 }

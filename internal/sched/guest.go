@@ -208,7 +208,7 @@ func (g *Guest) Close() {
 		g.task = nil
 		g.w.s.push(t)
 	}
-	if goid.Unlocked() {
+	if !goid.Locked() {
 		g.endCoros()
 		return
 	}

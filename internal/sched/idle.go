@@ -9,7 +9,7 @@ const maxTokens = 1<<16 - 1
 
 // idleStack holds the tokens that nobody holds. Each call from a goroutine takes one and returns it, so it has no lock.
 type idleStack struct {
-	all []*token // by id
+	all atomic.Pointer[[]*token] // by id; it only grows
 
 	// top is version<<32 | length<<16 | the id of the uppermost token. Each push makes a new version. So a pop fails
 	// whose token has left and come back meanwhile, perhaps on top of other tokens.
@@ -25,7 +25,7 @@ func (s *idleStack) pop() *token {
 		if uint32(top) == 0 {
 			return nil
 		}
-		k := s.all[uint16(top)]
+		k := (*s.all.Load())[uint16(top)]
 		if s.top.CompareAndSwap(top, top>>32<<32|uint64(k.below.Load())) {
 			return k
 		}

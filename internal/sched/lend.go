@@ -35,7 +35,7 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 	if p != nil {
 		s = p.s // the task may be of another node of this program
 	}
-	if s.glen.Load() > 0 || s.slowFlow(t) != nil || !goid.Unlocked() {
+	if s.glen.Load() > 0 || s.slowFlow(t) != nil || !goid.Tested || goid.Locked() {
 		return false
 	}
 	var g *Guest
@@ -122,7 +122,7 @@ func (p *Plain) lendToken() (*Guest, *token) {
 // Recall lets all go on who have lent themselves and are still in a turn. It is called when a wait has ended
 // otherwise than by that turn: the deadline has passed, perhaps. It costs little if there is nobody.
 func (s *Scheduler) Recall() {
-	for _, k := range s.tokens {
+	for _, k := range s.tokens() {
 		if g := k.guest.Load(); g != nil && g.lends {
 			g.relieve()
 		}
@@ -345,6 +345,7 @@ func (c *Coro) gone(returned bool) {
 	if returned {
 		return
 	}
+	DiscardLockedThread()
 	if g := c.w.guest; g == nil || !g.lends || !g.comesHome() {
 		return // a worker starts anew
 	}

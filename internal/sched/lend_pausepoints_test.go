@@ -41,7 +41,7 @@ func oneToken(t *testing.T, f func(s *Scheduler, another func())) {
 }
 
 // staleSample makes the monitor believe that the holder of the first token is in a turn.
-func staleSample(s *Scheduler) { s.tokens[0].holder.Load().g = goid.ID() }
+func staleSample(s *Scheduler) { s.tokens()[0].holder.Load().g = goid.ID() }
 
 // The monitor takes the token of one who stood still before the turn, just as the turn begins. Nobody finds him by
 // his token then, and he must not wait for the turn's end.

@@ -278,7 +278,7 @@ func TestPlainRegainsALostToken(t *testing.T) {
 		p := newPlain(s)
 		p.Acquire()
 		var a answer
-		callee := newJob(func(c *Coro) bool { s.take(c.w.tok.Load(), &c.w.runner, true); return false })
+		callee := newJob(func(c *Coro) bool { s.take(c.w.tok.Load(), &c.w.runner, turnLasts); return false })
 		SetKey(&callee.Task, NewKey())
 		if !s.Lend(&callee.Task, &a, p) || p.holding {
 			t.Error("the token was not taken")

@@ -8,12 +8,13 @@ import (
 	"github.com/banyan-go/banyan/internal/goid"
 )
 
-// This file decides how many turns of one flow may be in progress. It reads no clock and no shared state.
+// This file decides how many turns of one flow may be in progress, if its estimates are right. aging.go adds what bounds
+// the cost of a wrong one. Neither reads a clock or shared state.
 //
-// The monitor passes the state of each turn to observe, and the result to shares.decide. The limit is the number of
-// blocked turns, which cost nothing, plus an allowance of runnable turns, which depends on the CPU time of a turn. The
-// limit rises only as fast as the CPUs could run the additional turns, because a turn that is blocked now may compute
-// later, and nothing can stop it then.
+// The monitor passes the state of each turn to observe, and the result to next. The limit is the number of blocked
+// turns, which cost nothing, plus an allowance of runnable turns, which depends on the CPU time of a turn. The limit
+// rises only as fast as the CPUs could run the additional turns, because a turn that is blocked now may compute later,
+// and nothing can stop it then.
 
 const (
 	// backlog is the CPU time, for each CPU, that the runnable turns of a flow may need. Everything else in Go's run
@@ -25,9 +26,6 @@ const (
 	// others no more than that.
 	minCost = 25 * time.Microsecond
 	maxCost = 20 * time.Millisecond
-
-	// maxSample bounds the CPU time that one sample stands for. The whole program may have been paused.
-	maxSample = 500 * time.Millisecond
 
 	// Until turns have been measured, a cost is assumed. It fades as turns finish, and as they stay blocked.
 	assumedCost  = 2 * time.Millisecond
@@ -42,17 +40,11 @@ const (
 
 	costMemory = 1024 // turns over which the cost is averaged
 
-	// A turn that has computed for firstOverdue no longer counts, so that a handler that never returns cannot stop its
-	// flow. For each further set of overdue turns, the time doubles if most turns are cheap. Otherwise another turn is
-	// unlikely to help, and the time is multiplied by eight.
-	firstOverdue = 100 * time.Millisecond
-	maxOverdue   = 10 // sets after which the time stops growing
-
 	// A turn that is older than residentAge is usually a loop around I/O, such as the reader of a connection. Its
 	// wake-ups do not count, because a lower limit would not reduce them.
 	residentAge = time.Second
 
-	// maxThreads bounds the turns in system calls. Go ends a program that has 10,000 threads.
+	// maxThreads bounds the turns that occupy a thread while they are blocked. Go ends a program that has 10,000 threads.
 	maxThreads = 4096
 )
 
@@ -60,71 +52,76 @@ const (
 type history struct {
 	age     time.Duration
 	cpu     time.Duration // estimated from samples; stops growing at maxCost
-	active  time.Duration // since the turn was last seen blocked
+	active  time.Duration // the time for which it has needed a CPU, less the time for which it has been blocked since
 	blocked bool          // it is known to have blocked
-	overdue bool          // false while it is blocked
+	awake   bool          // it needed a CPU at the previous observation
+	heavy   bool          // it was computing at an observation, and has needed a CPU since the one before that
+	overdue bool          // it has been heavy for long: see observation.overdueTime
 }
 
 // sample is the current state of a turn, which must not be goid.Unknown.
 type sample struct {
 	state   goid.State
-	begun   bool // it has run; if it is runnable now, it has been woken
+	begun   bool // it has run and not returned; if it is runnable now, it has been woken
 	history *history
 }
 
-// guessStates replaces unknown states, in a build that cannot read them. It assumes that the program's active
-// goroutines all belong to this flow. That bounds turns that compute as usual, and errs toward a low limit for others.
+// guessStates replaces unknown states. It assumes that the program's active goroutines all belong to this flow. That
+// bounds turns that compute as usual, and errs toward a low limit for others.
 func guessStates(turns []sample, active, cpus int) {
+	guessed := 0
 	for i := range turns {
 		switch {
 		case turns[i].state != goid.Unknown:
-		case i < min(active, cpus):
+			continue
+		case guessed < min(active, cpus):
+			turns[i].state = goid.Running
+		case guessed < active && turns[i].history.awake:
 			turns[i].state = goid.Preempted
-		case i < active:
+		case guessed < active:
 			turns[i].state = goid.Runnable
 		default:
 			turns[i].state = goid.Blocked
 		}
+		guessed++
 	}
 }
 
 // observation describes one flow at one time. Each turn counts in one of Blocked, Runnable, Computing and Overdue.
 type observation struct {
 	Elapsed time.Duration // since the previous observation
-	CPUs    int           // that the flow may keep busy, at least 1: see shares.of
-	Threads int           // turns of all flows that are in system calls
+	CPUs    int
 
 	Blocked, Runnable, Computing, Overdue int
 
-	Lasting      int           // of the computing turns, those that were also active at the previous observation
-	Syscalls     int           // of the blocked turns
+	Heavy        int           // turns that are heavy, including those that are overdue
+	Threads      int           // of the blocked turns, those that occupy a thread
 	NewlyBlocked int           // turns that were not known to have blocked
 	CPU          time.Duration // used since the previous observation
-	Started      int           // likewise
-	Finished     int           // likewise
+
+	progress
+}
+
+// progress is what the scheduler knows about a flow without samples.
+type progress struct {
+	Started, Finished int           // turns since the previous observation
+	Waited            time.Duration // by the first task in the queue; 0 if there is none
+	Overtakers        int           // heavy turns that have finished while that task has waited
+	HeavyTook         time.Duration // the duration of the last heavy turn that has finished
 }
 
 // observe counts the turns of a flow, and updates their histories.
-func (l limiter) observe(turns []sample, elapsed time.Duration, cpus int) observation {
-	doublings := 3
-	if l.cost() < longTurn {
-		doublings = 1
-	}
-	o := observation{Elapsed: elapsed, CPUs: cpus}
-	for _, turn := range turns {
-		if turn.history.overdue {
-			o.Overdue++
-		}
-	}
+func observe(turns []sample, p progress, elapsed time.Duration, cpus int) observation {
+	o := observation{Elapsed: elapsed, CPUs: cpus, progress: p}
 	for _, turn := range turns {
 		turn.history.age += elapsed
-		switch {
-		case turn.state == goid.Blocked, turn.state == goid.InSyscall:
+		if turn.state == goid.Blocked || turn.state == goid.OnThread {
 			o.addBlocked(turn)
-		case turn.state == goid.Contended && turn.history.cpu == 0: // or else it probably waits for the collector
-			o.Blocked++
-		default:
-			o.addActive(turn, doublings)
+		} else {
+			o.addActive(turn)
+		}
+		if turn.history.heavy {
+			o.Heavy++
 		}
 	}
 	return o
@@ -132,16 +129,21 @@ func (l limiter) observe(turns []sample, elapsed time.Duration, cpus int) observ
 
 func (o *observation) addBlocked(turn sample) {
 	h := turn.history
+	h.awake = false
+	h.active = max(min(h.active, overdueAfter)-o.Elapsed, 0)
+	// A wait for the garbage collector looks like any other, so a heavy turn has to stay blocked for a while.
+	if h.active == 0 {
+		h.heavy, h.overdue = false, false
+	}
+	if h.overdue {
+		o.Overdue++
+		return
+	}
 	o.Blocked++
-	if turn.state == goid.InSyscall {
-		o.Syscalls++
+	if turn.state == goid.OnThread {
+		o.Threads++
 	}
 	o.noteBlocked(h)
-	if h.overdue {
-		o.Overdue--
-	}
-	h.overdue = false
-	h.active = 0
 }
 
 func (o *observation) noteBlocked(h *history) {
@@ -151,14 +153,15 @@ func (o *observation) noteBlocked(h *history) {
 	}
 }
 
-func (o *observation) addActive(turn sample, doublings int) {
+func (o *observation) addActive(turn sample) {
 	h := turn.history
 	computing := turn.state != goid.Runnable
 	if computing && h.cpu < maxCost {
 		used := min(o.Elapsed, maxCost-h.cpu)
 		if turn.state == goid.Running {
-			// This sample stands for all turns that its CPU has run meanwhile, and for those on the monitor's CPU.
-			used = min(o.Elapsed+o.Elapsed/time.Duration(max(o.CPUs-1, 1)), maxSample)
+			// This sample stands for all turns that its CPU has run meanwhile, and for those on the monitor's CPU. It
+			// is bounded because the whole program may have been paused.
+			used = min(o.Elapsed+o.Elapsed/time.Duration(max(o.CPUs-1, 1)), overdueAfter)
 		}
 		h.cpu += used
 		o.CPU += used
@@ -168,22 +171,19 @@ func (o *observation) addActive(turn sample, doublings int) {
 	if !computing && turn.begun && h.cpu == 0 {
 		o.noteBlocked(h)
 	}
-	sets := min(o.Overdue/o.CPUs, maxOverdue)
+	h.heavy = turn.begun && (h.heavy || computing && h.awake)
+	h.overdue = h.heavy && (h.overdue || h.active >= o.overdueTime())
 	switch {
 	case h.overdue:
-	case computing && h.active >= firstOverdue<<(doublings*sets):
-		h.overdue = true
 		o.Overdue++
-	case computing:
+	case computing || h.heavy:
 		o.Computing++
-		if h.active > 0 {
-			o.Lasting++
-		}
 	case h.blocked && h.age > residentAge && h.active < residentAge:
 		o.Blocked++
 	default:
 		o.Runnable++
 	}
+	h.awake = true
 	h.active += o.Elapsed
 }
 
@@ -217,6 +217,8 @@ func (l limiter) cost() time.Duration {
 	return min(max(l.measured(), l.settled, l.assumed, minCost), maxCost)
 }
 
+func (l limiter) expensive() bool { return l.cost() >= longTurn }
+
 func (l limiter) measured() time.Duration { return time.Duration(l.cpu / max(l.turns, 1)) }
 
 // learn returns the state with the estimates updated.
@@ -241,12 +243,14 @@ func (l limiter) learn(o observation) limiter {
 	return l
 }
 
-// next returns the state after an observation.
-func (l limiter) next(o observation) limiter {
+// next returns the state after an observation. The sums of c must include it.
+func (l limiter) next(o observation, c crowd) limiter {
 	l = l.learn(o)
-	free := float64(o.Blocked + o.Overdue)
-	usual, most := l.allowance(o)
-	capacity := float64(o.CPUs) * float64(o.Elapsed) / float64(l.cost()) // turns that the CPUs could have run
+	free := float64(o.Blocked)
+	usual, most := l.allowance(o, c)
+	// The turns that the CPUs could have run. A late observation counts for less: it may have waited for the garbage
+	// collector, as the turns that look blocked do.
+	capacity := float64(o.CPUs) * float64(min(o.Elapsed, backlog)) / float64(l.cost())
 
 	target := free + float64(usual)
 	if l.limit < target {
@@ -258,62 +262,21 @@ func (l limiter) next(o observation) limiter {
 		l.limit -= (l.limit - target) * float64(o.Elapsed) / float64(o.Elapsed+shrinkTime)
 	}
 	l.limit = min(l.limit, free+float64(most))
-	if o.Syscalls > 0 { // each further turn may need a thread too
-		l.limit = min(l.limit, free+float64(maxThreads-o.Threads))
+	if o.Threads > 0 { // each further turn may need a thread too
+		l.limit = min(l.limit, free+float64(maxThreads-c.threads))
 	}
 	l.limit = max(l.limit, float64(o.CPUs))
 	return l
 }
 
 // allowance returns how many turns of a flow should be runnable, and how many may be. Both are at least o.CPUs.
-func (l limiter) allowance(o observation) (usual, most int) {
-	usual = o.CPUs * int(backlog/l.cost())
+func (l limiter) allowance(o observation, c crowd) (usual, most int) {
+	usual = o.CPUs * int(max(backlog, c.round(o.CPUs))/l.cost())
 	most = backlogPeak * usual
 	if l.blocking < l.turns/8 {
 		// A backlog keeps the CPUs busy while other turns are blocked. Turns that only compute need none.
 		most = min(most, o.CPUs+o.Blocked)
 	}
-	most = max(min(most, maxThreads-o.Threads), o.CPUs)
+	most = max(min(most, maxThreads-c.threads), o.CPUs)
 	return min(usual, most), most
-}
-
-// rivalTurns returns the runnable turns with which the flow competes for CPUs. Cheap turns are negligible.
-func (l limiter) rivalTurns() int {
-	if l.cost() < longTurn {
-		return 0
-	}
-	return l.last.Runnable + l.last.Computing
-}
-
-// shares divides the CPUs and threads among the flows. It holds sums over the last observations of all flows.
-type shares struct {
-	cpus       int
-	rivals     int // flows that have rival turns
-	rivalTurns int
-	threads    int
-}
-
-// add returns the sums with a flow added, or removed if sign is -1.
-func (s shares) add(l limiter, sign int) shares {
-	s.rivals += sign * min(l.rivalTurns(), 1)
-	s.rivalTurns += sign * l.rivalTurns()
-	s.threads += sign * l.last.Syscalls
-	return s
-}
-
-// of returns how many CPUs a flow may keep busy: an equal share, or what the others leave. That is at least one, so no
-// flow can stop another.
-func (s shares) of(l limiter) int {
-	others := s.add(l, -1)
-	equal := (s.cpus + others.rivals) / (others.rivals + 1)
-	return max(equal, s.cpus-others.rivalTurns)
-}
-
-// decide returns the state of a flow after an observation, and updates the sums.
-func (s *shares) decide(l limiter, o observation) limiter {
-	others := s.add(l, -1)
-	o.Threads = others.threads + o.Syscalls
-	l = l.next(o)
-	*s = others.add(l, +1)
-	return l
 }

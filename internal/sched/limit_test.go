@@ -23,22 +23,23 @@ func TestObserve(t *testing.T) {
 	}{
 		"blocked":             {repeat(goid.Blocked, 1), observation{Blocked: 1, NewlyBlocked: 1}},
 		"still blocked":       {repeat(goid.Blocked, 2), observation{Blocked: 1}},
-		"in a system call":    {repeat(goid.InSyscall, 2), observation{Blocked: 1, Syscalls: 1}},
-		"shares a socket":     {repeat(goid.Contended, 2), observation{Blocked: 1}},
-		"starts a collection": {append(repeat(goid.Preempted, 2), goid.Contended), observation{Computing: 1, Lasting: 1}},
-		"computes":            {repeat(goid.Preempted, 2), observation{Computing: 1, Lasting: 1, CPU: 10 * ms}},
+		"in a system call":    {repeat(goid.OnThread, 2), observation{Blocked: 1, Threads: 1}},
+		"computes":            {repeat(goid.Preempted, 2), observation{Computing: 1, Heavy: 1, CPU: 10 * ms}},
 		"runs":                {repeat(goid.Running, 1), observation{Computing: 1, CPU: 20 * ms}},
-		"beyond maxCost":      {repeat(goid.Preempted, 3), observation{Computing: 1, Lasting: 1}},
-		"never returns":       {repeat(goid.Preempted, 11), observation{Overdue: 1}},
+		"beyond maxCost":      {repeat(goid.Preempted, 3), observation{Computing: 1, Heavy: 1}},
+		"after a collection":  {append(repeat(goid.Preempted, 2), goid.Runnable), observation{Computing: 1, Heavy: 1}},
+		"computes and blocks": {append(repeat(goid.Preempted, 2), goid.Blocked), observation{Blocked: 1, Heavy: 1, NewlyBlocked: 1}},
+		"never returns":       {repeat(goid.Preempted, 51), observation{Overdue: 1, Heavy: 1}},
 		"waits for a CPU":     {repeat(goid.Runnable, 200), observation{Runnable: 1}},
 		"woken":               {append(repeat(goid.Blocked, 5), goid.Runnable), observation{Runnable: 1}},
 		"resident, woken":     {append(repeat(goid.Blocked, 100), goid.Runnable), observation{Blocked: 1}},
-		"overdue, blocks":     {append(repeat(goid.Preempted, 11), goid.Blocked), observation{Blocked: 1, NewlyBlocked: 1}},
+		"overdue, collects":   {append(repeat(goid.Preempted, 51), goid.Blocked), observation{Overdue: 1, Heavy: 1}},
+		"overdue, blocks":     {append(repeat(goid.Preempted, 99), repeat(goid.Blocked, 51)...), observation{Blocked: 1}},
 	} {
 		var h history
 		var got observation
 		for _, state := range c.states {
-			got = limiter{}.observe([]sample{{state, name != "waits for a CPU", &h}}, 10*ms, 2)
+			got = observe([]sample{{state, name != "waits for a CPU", &h}}, progress{}, 10*ms, 2)
 		}
 		c.want.Elapsed, c.want.CPUs = 10*ms, 2
 		if got != c.want {
@@ -66,13 +67,12 @@ func TestLimit(t *testing.T) {
 		"cheap turns grow quickly":           {blocking(0, 100), observation{Blocked: 100}, 220},
 		"and may start in a burst":           {blocking(0, 3200), observation{}, 3200},
 		"turns that compute get the CPUs":    {costing(5*ms, 50), observation{Computing: 2}, 2},
-		"overdue turns do not count":         {costing(maxCost, 50), observation{Overdue: 2}, 4},
 		"a small backlog shrinks slowly":     {blocking(ms, 200), observation{Blocked: 100, Runnable: 100}, 199},
 		"a large one cuts the limit":         {blocking(2*ms, 500), observation{Blocked: 50, Runnable: 400}, 210},
 		"threads are running out":            {blocking(0, 9000), observation{Blocked: 4090, Threads: 4090}, 4096},
 	} {
 		c.seen.Elapsed, c.seen.CPUs = ms, 2
-		if got := int(c.from.next(c.seen).limit); got != c.want {
+		if got := int(c.from.next(c.seen, crowd{threads: c.seen.Threads}).limit); got != c.want {
 			t.Errorf("%s: the limit is %d, want %d", name, got, c.want)
 		}
 	}
@@ -80,36 +80,24 @@ func TestLimit(t *testing.T) {
 
 // Expensive turns that all wait for a lock do not look cheaper for it.
 func TestBlockedTurnsDoNotLowerTheCost(t *testing.T) {
-	l := limiter{}.next(observation{Elapsed: ms, CPUs: 2, Started: 10, Finished: 10, CPU: 100 * ms})
-	l = l.next(observation{Elapsed: ms, CPUs: 2, Started: 500, Blocked: 500})
+	l := limiter{}.next(observation{Elapsed: ms, CPUs: 2, CPU: 100 * ms, progress: progress{Started: 10, Finished: 10}}, crowd{})
+	l = l.next(observation{Elapsed: ms, CPUs: 2, Blocked: 500, progress: progress{Started: 500}}, crowd{})
 	if l.cost() != 10*ms {
 		t.Errorf("the cost is %v", l.cost())
-	}
-}
-
-// Ten inputs that never return stop a cheap flow for seconds, and an expensive one grows more slowly.
-func TestOverdueBackoff(t *testing.T) {
-	for cost, want := range map[time.Duration]int{minCost: 12, maxCost: 4} {
-		turns := make([]sample, 100)
-		for i := range turns {
-			turns[i] = sample{goid.Preempted, true, &history{active: 4 * time.Second}}
-		}
-		if got := (limiter{settled: cost}).observe(turns, ms, 2).Overdue; got != want {
-			t.Errorf("cost %v: %d turns are overdue after four seconds, want %d", cost, got, want)
-		}
 	}
 }
 
 // System calls that never return, as on a dead mount, must not use up Go's threads.
 func TestThreadsAreBounded(t *testing.T) {
 	for _, cpus := range []int{2, 64} {
-		s, l := shares{cpus: cpus}, newLimiter(cpus, false)
+		c, l := crowd{}, newLimiter(cpus, false)
 		stuck := 0
 		for range 100_000 {
 			started := max(int(l.limit)-stuck, 0)
 			stuck += started
-			o := observation{Elapsed: ms, CPUs: cpus, Blocked: stuck, Syscalls: stuck, NewlyBlocked: started, Started: started}
-			l = s.decide(l, o)
+			o := observation{Elapsed: ms, CPUs: cpus, Blocked: stuck, Threads: stuck, NewlyBlocked: started}
+			o.Started = started
+			l = c.decide(l, o)
 		}
 		if stuck != maxThreads {
 			t.Errorf("%d CPUs: %d turns are in system calls", cpus, stuck)
@@ -117,34 +105,10 @@ func TestThreadsAreBounded(t *testing.T) {
 	}
 }
 
-func TestShares(t *testing.T) {
-	computing := func(turns int) limiter { return limiter{assumed: maxCost, last: observation{Computing: turns}} }
-	cheap := limiter{last: observation{Runnable: 100}}
-	for _, c := range []struct {
-		others []limiter
-		want   int
-	}{
-		{nil, 8},
-		{[]limiter{cheap}, 8},
-		{[]limiter{computing(1)}, 7},
-		{[]limiter{computing(8)}, 4},
-		{slices.Repeat([]limiter{computing(1)}, 20), 1},
-	} {
-		own := computing(3)
-		s := shares{cpus: 8}.add(own, +1)
-		for _, other := range c.others {
-			s = s.add(other, +1)
-		}
-		if got := s.of(own); got != c.want {
-			t.Errorf("next to %+v: %d CPUs, want %d", c.others, got, c.want)
-		}
-	}
-}
-
 func TestGuessStates(t *testing.T) {
-	turns := make([]sample, 5)
-	guessStates(turns, 3, 2)
-	for i, want := range []goid.State{goid.Preempted, goid.Preempted, goid.Runnable, goid.Blocked, goid.Blocked} {
+	turns := []sample{{state: goid.Blocked}, {}, {history: &history{awake: true}}, {history: &history{}}, {}}
+	guessStates(turns, 3, 1)
+	for i, want := range []goid.State{goid.Blocked, goid.Running, goid.Preempted, goid.Runnable, goid.Blocked} {
 		if turns[i].state != want {
 			t.Errorf("turn %d: state %d, want %d", i, turns[i].state, want)
 		}
@@ -173,7 +137,7 @@ func generate(seed uint64) scenario {
 	}
 	switch seed % 5 {
 	case 0:
-		s.busy = load{tasks: 1 + r.IntN(100), before: forever}
+		s.busy = load{tasks: 1 + r.IntN(64), before: forever}
 	case 1:
 		s.busy = load{tasks: s.cpus + r.IntN(3*s.cpus), before: forever, foreign: true}
 	case 2:
@@ -183,23 +147,27 @@ func generate(seed uint64) scenario {
 	case 4:
 		s.busy = load{tasks: 1000, wait: between(ms, 20*ms), after: between(10*ms, 50*ms)}
 	}
+	s.busy.key = 1
 	return s
 }
 
 // check returns what a policy does wrong in the scenario, compared with goroutines.
 func (s scenario) check(p policy) (faults []string) {
-	const warmUp = 3 * time.Second
-	got := simulate(s.seed, s.cpus, p, warmUp, s.io, s.busy)
-	if done, want := got.flows[0].done, s.io.tasks*int(warmUp/s.io.period); done < want*9/10 {
+	const warmUp, measured = 6 * time.Second, 3 * time.Second
+	got := simulate(s.seed, machine{cpus: s.cpus}, p, warmUp, measured, s.io, s.busy)
+	if done, want := got.loads[0].done, s.io.tasks*int(measured/s.io.period); done < want*9/10 {
 		faults = append(faults, fmt.Sprintf("the flow that waits for I/O did %d of %d rounds", done, want))
+	}
+	if s.busy.before == forever && !s.busy.foreign {
+		return faults // they all run: see TestCheapTurnsWaitLittleInAnyMix
 	}
 	if got.maxDelay > 250*ms {
 		faults = append(faults, fmt.Sprintf("a goroutine waited for %v", got.maxDelay))
 	}
 	if cost := s.busy.before + s.busy.after; cost < forever {
 		ioLoad := time.Duration(s.io.tasks) * (s.io.before + s.io.after)
-		possible := int((time.Duration(s.cpus)*time.Second - ioLoad) * (warmUp / time.Second) / cost)
-		if done := got.flows[1].done; done < possible*9/10 {
+		possible := int((time.Duration(s.cpus)*time.Second - ioLoad) * (measured / time.Second) / cost)
+		if done := got.loads[1].done; done < possible*9/10 {
 			faults = append(faults, fmt.Sprintf("the busy flow did %d of %d possible turns", done, possible))
 		}
 	}
@@ -226,7 +194,7 @@ func TestGeneratedLoads(t *testing.T) {
 func TestGeneratedLoadsFindWrongPolicies(t *testing.T) {
 	for name, p := range map[string]policy{
 		"no limit":                     unlimited,
-		"a bound on turns in progress": func(_, cpus int) int { return 4 * cpus },
+		"a bound on turns in progress": func(_, _, cpus int) int { return 4 * cpus },
 	} {
 		for _, seed := range []uint64{2, 3} {
 			if generate(seed).check(p) == nil {

@@ -9,60 +9,82 @@ import (
 	"github.com/banyan-go/banyan/internal/goid"
 )
 
-// This file models Go's scheduler, so that the decisions of limit.go can be tested in a closed loop: one run queue,
-// time slices, and a monitor that runs only when a CPU switches goroutines.
+// This file models Go's scheduler, so that the decisions of limit.go and aging.go can be tested in a closed loop: one
+// run queue, time slices, and a monitor that runs only when a CPU switches goroutines.
 
 const (
-	modelStep  = 50 * time.Microsecond
-	modelSlice = 10 * time.Millisecond
-	forever    = 1000 * time.Hour
+	modelStep = 50 * time.Microsecond
+	forever   = 1000 * time.Hour
 )
 
-// load is a set of tasks with the same key. Each turn computes, blocks and computes again.
+// load is a set of tasks. Each turn computes, blocks and computes again.
 type load struct {
 	tasks               int
+	key                 int           // loads with the same key share a flow
+	from                time.Duration // when the first task may become ready
 	before, wait, after time.Duration
 	period              time.Duration // between the starts of a task's turns; 0 for a closed loop
 	foreign             bool          // goroutines that the scheduler does not know
+	// While it waits, a turn of a disguised load has the state waitsAs.
+	disguised bool
+	waitsAs   goid.State
 }
 
-// policy replaces a limit that limit.go has decided.
-type policy func(decided, cpus int) int
+// policy returns the turns that a flow may have, given what limit.go and aging.go have decided.
+type policy func(limit, extra, cpus int) int
 
-func asDecided(decided, _ int) int { return decided }
+func asDecided(limit, extra, _ int) int { return limit + extra }
 
 // unlimited is what goroutines do.
-func unlimited(int, int) int { return 1 << 30 }
+func unlimited(int, int, int) int { return 1 << 30 }
+
+// modelLoad is a load with its results since the warm-up.
+type modelLoad struct {
+	load
+	flow    *modelFlow
+	done    int
+	maxWait time.Duration // from ready to running
+}
 
 type modelFlow struct {
-	load
-	limiter           limiter
-	limit             int
-	queued            int
-	turns             []*modelTurn
-	started, finished int // since the last observation
-	done              int // since the warm-up
-	mostActive        int // turns that were not blocked, since the warm-up
+	foreign    bool
+	limiter    limiter
+	limit      int
+	queue      []*modelTurn
+	turns      []*modelTurn
+	progress   progress // since the last observation
+	heavyEnds  heavyEnds
+	mostActive int // turns that were not blocked, since the warm-up
 }
 
 type modelTurn struct {
-	flow     *modelFlow
+	load     *modelLoad
 	history  history
 	state    goid.State
-	began    time.Duration
+	readyAt  time.Duration
+	began    time.Duration // when it first ran; valid if begun
 	left     time.Duration // of the current computation
 	slice    time.Duration // used of its time slice
 	queuedAt time.Duration
+	begun    bool
 	waited   bool
 	over     bool
 }
 
+// machine is what a model runs on.
+type machine struct {
+	cpus     int
+	portable bool // the monitor cannot read states
+}
+
 type model struct {
+	machine
 	random     *rand.Rand
 	policy     policy
 	now        time.Duration
 	observedAt time.Duration
-	shares     shares
+	crowd      crowd
+	loads      []*modelLoad
 	flows      []*modelFlow
 	running    []*modelTurn // by CPU
 	runQueue   []*modelTurn
@@ -70,34 +92,47 @@ type model struct {
 	maxDelay   time.Duration // the longest wait in runQueue since the warm-up
 }
 
-// simulate runs the loads for a warm-up and then for as long again.
-func simulate(seed uint64, cpus int, p policy, warmUp time.Duration, loads ...load) *model {
+// simulate runs the loads for a warm-up, and then for the measured time.
+func simulate(seed uint64, on machine, p policy, warmUp, measured time.Duration, loads ...load) *model {
 	m := &model{
+		machine: on,
 		random:  rand.New(rand.NewPCG(seed, 0)),
 		policy:  p,
-		shares:  shares{cpus: cpus},
-		running: make([]*modelTurn, cpus),
+		running: make([]*modelTurn, on.cpus),
 		timers:  map[time.Duration][]func(){},
 	}
 	for _, l := range loads {
-		f := &modelFlow{load: l, limiter: newLimiter(cpus, false), limit: p(cpus, cpus)}
-		m.flows = append(m.flows, f)
+		for len(m.flows) <= l.key {
+			m.flows = append(m.flows, &modelFlow{limiter: newLimiter(on.cpus, false), limit: p(on.cpus, 0, on.cpus)})
+		}
+		ml := &modelLoad{load: l, flow: m.flows[l.key]}
+		ml.flow.foreign = l.foreign
+		m.loads = append(m.loads, ml)
 		for range l.tasks {
-			m.after(time.Duration(m.random.Int64N(int64(l.period)+1)), func() { f.queued++ })
+			m.after(l.from+time.Duration(m.random.Int64N(int64(l.period)+1)), func() { m.ready(ml) })
 		}
 	}
 	m.run(warmUp)
 	m.maxDelay = 0
-	for _, f := range m.flows {
-		f.done, f.mostActive = 0, 0
+	for _, l := range m.loads {
+		l.done, l.maxWait, l.flow.mostActive = 0, 0, 0
 	}
-	m.run(warmUp)
+	m.run(measured)
+	for _, f := range m.flows {
+		for _, turn := range f.queue {
+			turn.load.maxWait = max(turn.load.maxWait, m.now-turn.readyAt)
+		}
+	}
 	return m
 }
 
 func (m *model) after(d time.Duration, f func()) {
 	at := m.now + max(d.Truncate(modelStep), modelStep)
 	m.timers[at] = append(m.timers[at], f)
+}
+
+func (m *model) ready(l *modelLoad) {
+	l.flow.queue = append(l.flow.queue, &modelTurn{load: l, readyAt: m.now, left: l.before})
 }
 
 func (m *model) run(d time.Duration) {
@@ -116,15 +151,18 @@ func (m *model) run(d time.Duration) {
 }
 
 func (m *model) dispatch(f *modelFlow) {
-	for ; f.queued > 0 && (f.foreign || f.inProgress() < f.limit); f.queued-- {
-		turn := &modelTurn{flow: f, began: m.now, left: f.before}
-		f.turns = append(f.turns, turn)
-		f.started++
-		m.enqueue(turn, goid.Runnable)
+	for len(f.queue) > 0 && (f.foreign || len(f.turns)-f.progress.Finished < f.limit) {
+		m.enqueue(f.start(), goid.Runnable)
 	}
 }
 
-func (f *modelFlow) inProgress() int { return len(f.turns) - f.finished }
+func (f *modelFlow) start() *modelTurn {
+	turn := f.queue[0]
+	f.queue = f.queue[1:]
+	f.turns = append(f.turns, turn)
+	f.progress.Started++
+	return turn
+}
 
 func (m *model) enqueue(turn *modelTurn, state goid.State) {
 	turn.state = state
@@ -147,7 +185,8 @@ func (m *model) step(cpu int) {
 		case turn.left == 0:
 			m.running[cpu] = nil
 			m.advance(turn)
-		case turn.slice >= modelSlice:
+			m.keepWorker(cpu, turn)
+		case turn.slice >= timeSlice:
 			m.running[cpu] = nil
 			m.enqueue(turn, goid.Preempted)
 		}
@@ -165,50 +204,98 @@ func (m *model) schedule(cpu int) bool {
 	turn := m.runQueue[0]
 	m.runQueue = m.runQueue[1:]
 	m.maxDelay = max(m.maxDelay, m.now-turn.queuedAt)
-	turn.state = goid.Running
 	turn.slice = 0
-	m.running[cpu] = turn
+	m.runOn(cpu, turn)
 	return true
+}
+
+func (m *model) runOn(cpu int, turn *modelTurn) {
+	if !turn.begun {
+		turn.begun, turn.began = true, m.now
+		turn.load.maxWait = max(turn.load.maxWait, m.now-turn.readyAt)
+	}
+	turn.state = goid.Running
+	m.running[cpu] = turn
+}
+
+// keepWorker lets the worker of a short turn run the next one of its flow, unless it would yield first.
+func (m *model) keepWorker(cpu int, last *modelTurn) {
+	f := last.load.flow
+	if last.over && m.now-last.began <= longTurn && last.slice <= longTurn && len(f.queue) > 0 {
+		next := f.start()
+		next.slice = last.slice
+		m.runOn(cpu, next)
+	}
 }
 
 // advance moves a turn that has finished a computation to its next phase.
 func (m *model) advance(turn *modelTurn) {
-	f := turn.flow
-	if !turn.waited && f.wait > 0 {
+	l, f := turn.load, turn.load.flow
+	if !turn.waited && l.wait > 0 {
 		turn.waited = true
 		turn.state = goid.Blocked
-		turn.left = f.after
-		jitter := time.Duration(m.random.Int64N(int64(f.wait)/10 + 1))
-		m.after(f.wait+jitter, func() { m.enqueue(turn, goid.Runnable) })
+		if l.disguised {
+			turn.state = l.waitsAs
+		}
+		turn.left = l.after
+		jitter := time.Duration(m.random.Int64N(int64(l.wait)/10 + 1))
+		m.after(l.wait+jitter, func() { m.enqueue(turn, goid.Runnable) })
 		return
 	}
 	turn.over = true
-	f.finished++
-	f.done++
-	m.after(turn.began+f.period-m.now, func() { f.queued++ })
+	f.progress.Finished++
+	l.done++
+	h, took := turn.history, m.now-turn.began
+	if wasHeavy(took, h.cpu >= computedAfter, h.blocked, f.limiter.expensive()) {
+		f.heavyEnds.add(stampOf(int64(m.now)), took, m.cpus)
+	}
+	m.after(turn.readyAt+l.period-m.now, func() { m.ready(l) })
 }
 
 func (m *model) observe() {
 	elapsed := m.now - m.observedAt
 	m.observedAt = m.now
+	active := len(m.runQueue)
+	for _, turn := range m.running {
+		if turn != nil {
+			active++
+		}
+	}
 	var samples []sample
 	for _, f := range m.flows {
 		samples = samples[:0]
 		live := f.turns[:0]
 		for _, turn := range f.turns {
-			if !turn.over {
-				live = append(live, turn)
-				samples = append(samples, sample{turn.state, turn.waited, &turn.history})
+			if turn.over {
+				continue
 			}
+			live = append(live, turn)
+			s := sample{turn.state, turn.begun, &turn.history}
+			if m.portable && turn.begun {
+				s.state = goid.Unknown
+			}
+			samples = append(samples, s)
 		}
 		f.turns = live
 		if !f.foreign {
-			o := f.limiter.observe(samples, elapsed, m.shares.of(f.limiter))
-			o.Started, o.Finished = f.started, f.finished
-			f.limiter = m.shares.decide(f.limiter, o)
-			f.limit = m.policy(int(f.limiter.limit), m.shares.cpus)
-			f.mostActive = max(f.mostActive, o.Runnable+o.Computing+o.Overdue)
+			guessStates(samples, active, m.cpus)
+			m.decide(f, samples, elapsed)
 		}
-		f.started, f.finished = 0, 0
+		f.progress = progress{}
 	}
+	for _, f := range m.flows {
+		f.limit = m.policy(int(f.limiter.limit), m.crowd.extra(f.limiter.last), m.cpus)
+	}
+}
+
+func (m *model) decide(f *modelFlow, samples []sample, elapsed time.Duration) {
+	readyAt := m.now
+	if len(f.queue) > 0 {
+		readyAt = f.queue[0].readyAt
+	}
+	f.progress.Waited = m.now - readyAt
+	f.progress.Overtakers, f.progress.HeavyTook = f.heavyEnds.after(stampOf(int64(readyAt))), f.heavyEnds.took
+	o := observe(samples, f.progress, elapsed, m.cpus)
+	f.limiter = m.crowd.decide(f.limiter, o)
+	f.mostActive = max(f.mostActive, o.Runnable+o.Computing+o.Overdue)
 }

@@ -19,7 +19,7 @@ const (
 // monitor detaches turns that hold a token for long, sets the limits of flows, and keeps the coarse clock.
 func (s *Scheduler) monitor() {
 	defer close(s.over)
-	watcher := flowWatcher{s: s, shares: shares{cpus: len(s.tokens)}}
+	watcher := flowWatcher{s: s}
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	quiet, linger := quietTicks, quietTicks
@@ -45,9 +45,10 @@ func (s *Scheduler) monitor() {
 		if s.taken.Swap(false) {
 			quiet = 0
 		}
+		s.resize()
 		idle := s.allIdle()
 		if !idle {
-			s.checkTokens()
+			s.checkTokens(now)
 		}
 		if watcher.watch(now) || !idle {
 			quiet = 0
@@ -95,11 +96,11 @@ func (s *Scheduler) kickMonitor() {
 	}
 }
 
-func (s *Scheduler) allIdle() bool { return s.idle.len() >= len(s.tokens) }
+func (s *Scheduler) allIdle() bool { return s.idle.len() >= s.cpus() }
 
 // checkTokens detaches the turns that have run since the last tick, and those that are blocked while tasks wait.
-func (s *Scheduler) checkTokens() {
-	for _, k := range s.tokens {
+func (s *Scheduler) checkTokens(now int64) {
+	for _, k := range s.tokens() {
 		r := k.holder.Load()
 		if r == nil || r.tok.Load() != k {
 			continue
@@ -109,17 +110,33 @@ func (s *Scheduler) checkTokens() {
 		}
 		pausepoint.Here("sched: tick counted, token not flagged")
 		lasted := k.flagged.Swap(true)
+		if !lasted {
+			k.flaggedAt = now
+		}
 		_, g := r.current()
 		switch {
+		case g == 0 && now-k.flaggedAt > maxRest && (k.hasWork() || s.glen.Load() > 0):
+			s.replaceResting(k, r, now)
 		case g == 0 && lasted && k.hasWork():
 			// The holder waits for a CPU between two turns. A replacement would wait as long, unless a token is idle.
 			s.flush(k)
 		case g == 0:
-		case lasted || s.blocksOthers(k, r, g):
+		case lasted:
 			pausepoint.Here("sched: turn found stuck, its token not taken")
-			s.take(k, r, lasted)
+			s.take(k, r, turnLasts)
+		case s.blocksOthers(k, r, g):
+			pausepoint.Here("sched: turn found stuck, its token not taken")
+			s.take(k, r, turnBlocks)
 		}
 	}
+}
+
+// replaceResting takes the token of a worker that has long waited for a CPU between two turns. Go would give it one time
+// slice in each pass through its run queue, for the turns of any number of tasks. A goroutine that has just been woken
+// usually runs next.
+func (s *Scheduler) replaceResting(k *token, r *runner, now int64) {
+	s.restAt.Store(now + maxRest)
+	s.take(k, r, workerRests)
 }
 
 // blocksOthers reports whether the turn on k is blocked while tasks wait for a token. This finds handlers whose waits
@@ -133,33 +150,49 @@ func (s *Scheduler) blocksOthers(k *token, r *runner, g uintptr) bool {
 	return still == g && k.flagged.Load()
 }
 
-// take detaches the turn of r, and gives its token to another worker. lasted says that it has run for a tick.
-func (s *Scheduler) take(k *token, r *runner, lasted bool) {
+// lossReason is why a holder loses its token.
+type lossReason uint8
+
+const (
+	turnLasts   lossReason = iota // it has run for a tick
+	turnBlocks                    // it has not
+	workerRests                   // it has no turn
+)
+
+// take detaches the turn of r, and gives its token to another worker.
+func (s *Scheduler) take(k *token, r *runner, why lossReason) { s.detach(k, r, why, s.release) }
+
+// detach makes the turn of r a detached one, and passes its token to dispose. It returns false if r no longer holds k.
+func (s *Scheduler) detach(k *token, r *runner, why lossReason, dispose func(*token)) bool {
 	now := s.Now()
 	d := &detachedTurn{runner: r, taken: true, created: now, began: now}
-	if lasted {
+	if why == turnLasts {
 		d.began -= longTurn + 1
 	}
 	s.mu.Lock()
 	if !r.tok.CompareAndSwap(k, nil) {
 		s.mu.Unlock()
-		return
+		return false
 	}
 	g := k.guest.Load()
 	k.holder.Store(nil)
 	k.guest.Store(nil)
-	id, _ := r.current()
-	f := s.flowLocked(id)
+	f := &s.rested
+	if why != workerRests {
+		id, _ := r.current()
+		f = s.flowLocked(id)
+	}
 	f.addLocked(d)
 	f.addScoreLocked(seenScore)
 	if k.worker.Load() {
 		s.endedLocked()
 	}
 	s.mu.Unlock()
-	s.release(k)
+	dispose(k)
 	if g != nil {
 		g.relieve() // nobody finds it by its token any more
 	}
+	return true
 }
 
 // hasYoungTurn reports whether a detached turn is likely to finish soon.

@@ -125,7 +125,7 @@ func (p *Plain) Release() {
 	}
 	p.holding = false
 	if lasted { // where many wait, the monitor is itself late
-		s.noteLasted(&p.task, time.Duration(s.Now()-p.since))
+		s.noteLasted(p.flow, time.Duration(s.Now()-p.since))
 	}
 	p.long = p.task.ended(lasted, false)
 	if !k.hasWork() && s.glen.Load() == 0 {

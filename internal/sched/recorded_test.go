@@ -20,8 +20,8 @@ var record = flag.Bool("record", false, "run the loads of TestRecordedLoads, and
 const (
 	recordedCPUs = 2
 	recordedTime = 1500 * ms
-	recordedHead = "elapsed_ns cpus threads blocked runnable computing overdue syscalls newly_blocked cpu_ns started finished"
-	recordedLine = "%d %d %d %d %d %d %d %d %d %d %d %d"
+	recordedHead = "elapsed_ns cpus blocked runnable computing overdue threads newly_blocked cpu_ns started finished"
+	recordedLine = "%d %d %d %d %d %d %d %d %d %d %d"
 )
 
 // The limits that follow from what the monitor has observed under real loads.
@@ -29,7 +29,7 @@ func TestRecordedLoads(t *testing.T) {
 	waits := load{tasks: 2000, wait: 100 * ms, period: time.Second}
 	for name, c := range map[string]struct {
 		loads []load // the first is recorded
-		// The bounds of the median, over the last two thirds, of the limit beyond the blocked and overdue turns.
+		// The bounds of the median, over the last two thirds, of the limit beyond the blocked turns.
 		least, most int
 	}{
 		"io-next-to-handlers":   {[]load{waits, {tasks: 100, before: forever}}, 200, 20_000},
@@ -47,13 +47,13 @@ func TestRecordedLoads(t *testing.T) {
 			var elapsed time.Duration
 			var below, above, all int
 			for _, o := range readRecording(t, path) {
-				l = l.next(o)
+				l = l.next(o, crowd{})
 				elapsed += o.Elapsed
 				if elapsed < recordedTime/3 {
 					continue
 				}
 				all++
-				switch allowed := int(l.limit) - o.Blocked - o.Overdue; {
+				switch allowed := int(l.limit) - o.Blocked; {
 				case allowed < c.least:
 					below++
 				case allowed > c.most:
@@ -74,8 +74,8 @@ func readRecording(t *testing.T, path string) (all []observation) {
 	}
 	for _, line := range strings.Split(strings.TrimSpace(string(data)), "\n")[1:] {
 		var o observation
-		_, err := fmt.Sscanf(line, recordedLine, &o.Elapsed, &o.CPUs, &o.Threads, &o.Blocked, &o.Runnable, &o.Computing,
-			&o.Overdue, &o.Syscalls, &o.NewlyBlocked, &o.CPU, &o.Started, &o.Finished)
+		_, err := fmt.Sscanf(line, recordedLine, &o.Elapsed, &o.CPUs, &o.Blocked, &o.Runnable, &o.Computing,
+			&o.Overdue, &o.Threads, &o.NewlyBlocked, &o.CPU, &o.Started, &o.Finished)
 		if err != nil {
 			t.Fatalf("%s: %q: %v", path, line, err)
 		}
@@ -87,8 +87,8 @@ func readRecording(t *testing.T, path string) (all []observation) {
 func writeRecording(t *testing.T, path string, all []observation) {
 	text := []byte(recordedHead + "\n")
 	for _, o := range all {
-		text = fmt.Appendf(text, recordedLine+"\n", o.Elapsed, o.CPUs, o.Threads, o.Blocked, o.Runnable, o.Computing,
-			o.Overdue, o.Syscalls, o.NewlyBlocked, o.CPU, o.Started, o.Finished)
+		text = fmt.Appendf(text, recordedLine+"\n", o.Elapsed, o.CPUs, o.Blocked, o.Runnable, o.Computing,
+			o.Overdue, o.Threads, o.NewlyBlocked, o.CPU, o.Started, o.Finished)
 	}
 	if err := os.WriteFile(path, text, 0o644); err != nil {
 		t.Fatal(err)

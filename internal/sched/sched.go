@@ -13,9 +13,12 @@ import (
 
 // Scheduler shares its tokens among the tasks that are ready.
 type Scheduler struct {
-	tokens []*token
-	turn   Turn
-	start  time.Time
+	turn  Turn
+	start time.Time
+
+	fixedCPUs int          // 0: follow GOMAXPROCS
+	inUse     atomic.Int32 // tokens that are not retired; written by the monitor
+	retired   []*token     // monitor only
 
 	pausedUntil atomic.Int64 // on the clock of Exact; 0 unless a simulation has called Pause
 
@@ -24,6 +27,7 @@ type Scheduler struct {
 	idle    idleStack
 	glen    atomic.Int32 // tasks in shared, for a look without the lock; written under mu
 	closed  atomic.Bool  // written under mu
+	restAt  atomic.Int64 // no worker rests before this time: see replaceResting
 	asleep  atomic.Bool  // the monitor waits on kick, and now is stale
 	taken   atomic.Bool  // a token was taken since the monitor's last tick
 	changed atomic.Bool  // a flow has changed since the monitor's last tick
@@ -35,6 +39,7 @@ type Scheduler struct {
 	mu     sync.Mutex
 	shared list                     // tasks that wait for a token, from outside or overflown
 	flows  []*flow                  // those of flowByID
+	rested flow                     // the workers that have lost their tokens between turns; the monitor ignores it
 	spare  []*worker                // waiting for a token or a detached turn
 	live   int                      // workers that Close waits for: all but those in detached turns
 	ended  sync.Cond                // signals that live has fallen to 0
@@ -45,17 +50,15 @@ type Scheduler struct {
 	over chan struct{} // the monitor has ended
 }
 
-// New starts a scheduler with that many tokens, from one to maxTokens. turn runs the tasks.
-func New(tokens int, turn Turn) *Scheduler {
+// New starts a scheduler with a token for each of that many CPUs, up to maxTokens. If cpus is not positive, it follows
+// GOMAXPROCS. turn runs the tasks.
+func New(cpus int, turn Turn) *Scheduler {
 	goid.Prepare()
 	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), over: make(chan struct{})}
 	s.ended.L = &s.mu
-	for i := range min(max(tokens, 1), maxTokens) {
-		k := &token{id: i}
-		s.tokens = append(s.tokens, k)
-		s.idle.push(k)
-	}
-	s.idle.all = s.tokens
+	s.fixedCPUs = max(cpus, 0)
+	s.idle.all.Store(new([]*token))
+	s.resize()
 	s.asleep.Store(true)
 	go s.monitor()
 	return s
@@ -251,7 +254,7 @@ func (s *Scheduler) hasWork() bool {
 	if s.glen.Load() > 0 {
 		return true
 	}
-	for _, k := range s.tokens {
+	for _, k := range s.tokens() {
 		if k.hasWork() {
 			return true
 		}
@@ -264,7 +267,7 @@ func (s *Scheduler) wanted() bool {
 	if s.glen.Load() > 0 {
 		return true
 	}
-	for _, k := range s.tokens {
+	for _, k := range s.tokens() {
 		if k.stealable() {
 			return true
 		}

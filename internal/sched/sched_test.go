@@ -47,7 +47,7 @@ func (s *Scheduler) detachedTurns() (n int) {
 // makeSlow gives a task a flow of its own, whose turns start detached.
 func makeSlow(s *Scheduler, t *Task) {
 	SetKey(t, NewKey())
-	s.noteLasted(t, maxScore)
+	s.noteLasted(t.flow, maxScore)
 }
 
 func newSched(t testing.TB, tokens int) *Scheduler {

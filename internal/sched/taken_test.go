@@ -58,7 +58,7 @@ func TestTaskQueuedAfterTheTokenWasTaken(t *testing.T) {
 				if !passed.Load() || ran.Load() != 1 || s.idle.len() != 1 {
 					t.Fatalf("passed %v, %d have run, %d tokens are idle", passed.Load(), ran.Load(), s.idle.len())
 				}
-				s.tokens[0].shares.Store(false) // as a worker leaves it that had short tasks only
+				s.tokens()[0].shares.Store(false) // as a worker leaves it that had short tasks only
 				close(gate)
 				<-time.After(time.Second)
 				if ran.Load() != 2 {

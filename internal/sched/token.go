@@ -34,8 +34,9 @@ type token struct {
 
 	// flagged is set by the monitor at a tick and cleared when a turn begins or a batch goes on: still set at the next
 	// tick means that one turn ran all the time between.
-	flagged atomic.Bool
-	_       apart
+	flagged   atomic.Bool
+	flaggedAt int64 // monitor only
+	_         apart
 }
 
 // apart keeps what two processors write all the time out of each other's cache lines, which are fetched in pairs.

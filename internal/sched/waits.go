@@ -11,6 +11,11 @@ const stampShift = 20
 
 func stampOf(now int64) stamp { return stamp(now >> stampShift) }
 
+// since returns the time from an earlier stamp to s, or 0 if that is later.
+func (s stamp) since(earlier stamp) time.Duration {
+	return time.Duration(max(int32(s-earlier), 0)) << stampShift
+}
+
 // Waits describes the tasks that are ready, and wait for their turns.
 type Waits struct {
 	Ready   int           // tasks that wait now
@@ -39,8 +44,7 @@ func (s *Scheduler) Waits() Waits {
 			return
 		}
 		waits.Ready += queue.n
-		// The difference is negative for a task that was queued at a token after now was read.
-		wait := time.Duration(max(int32(now-queue.head.readyAt), 0)) << stampShift
+		wait := now.since(queue.head.readyAt) // it may have been queued at a token after now was read
 		if waits.Task == nil || wait > waits.Longest {
 			waits.Longest, waits.Task = wait, queue.head
 		}
@@ -49,7 +53,7 @@ func (s *Scheduler) Waits() Waits {
 	for _, f := range s.flows {
 		add(&f.queue)
 	}
-	for _, k := range s.tokens {
+	for _, k := range s.tokens() {
 		k.mu.Lock()
 		add(&k.queue)
 		k.mu.Unlock()
@@ -61,7 +65,7 @@ func (s *Scheduler) Waits() Waits {
 // countWaits adds the time since the last tick to the total wait, once for each task that waits.
 func (s *Scheduler) countWaits(elapsed time.Duration) {
 	ready := 0
-	for _, k := range s.tokens {
+	for _, k := range s.tokens() {
 		ready += int(k.qlen.Load())
 	}
 	s.mu.Lock()

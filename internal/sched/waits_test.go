@@ -10,7 +10,9 @@ import (
 
 // stalled returns a scheduler that runs nothing, with one token and one flow.
 func stalled() *Scheduler {
-	return &Scheduler{start: time.Now(), tokens: []*token{{}}, flows: []*flow{{}}}
+	s := &Scheduler{start: time.Now(), flows: []*flow{{}}}
+	s.idle.all.Store(&[]*token{{}})
+	return s
 }
 
 func TestWaitsCoverAllQueues(t *testing.T) {
@@ -20,7 +22,7 @@ func TestWaitsCoverAllQueues(t *testing.T) {
 			if waits := s.Waits(); waits != (Waits{}) {
 				t.Errorf("an idle scheduler has %+v", waits)
 			}
-			queues := []func(*Task){s.shared.push, s.flows[0].queue.push, s.tokens[0].push}
+			queues := []func(*Task){s.shared.push, s.flows[0].queue.push, s.tokens()[0].push}
 			tasks := make([]Task, 6)
 			for i := range tasks {
 				tasks[i].readyAt = stampOf(s.Exact())

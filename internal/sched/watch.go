@@ -18,12 +18,13 @@ const (
 	computedAfter = 5 * time.Millisecond
 )
 
-// flowWatcher is the part of the monitor that observes detached turns, and applies the decisions of limit.go.
+// flowWatcher is the part of the monitor that observes detached turns, and applies the decisions of limit.go and
+// aging.go.
 type flowWatcher struct {
 	s          *Scheduler
 	awakeSince int64 // nothing is known about the time before
 
-	shares shares
+	crowd crowd
 
 	// Reused buffers.
 	inUse   []flowSize
@@ -45,9 +46,9 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 	s.mu.Lock()
 	for _, f := range s.flows {
 		last := &f.limiter.last
-		active := f.queue.n+f.started+f.finished+last.Runnable+last.Computing+last.Overdue > 0
+		active := f.queue.n+f.started+f.finished+last.Runnable+last.Computing+last.Heavy+last.Overtakers > 0 || last.aged()
 		busy = busy || active
-		if active || len(f.turns) > 0 {
+		if active || len(f.turns)+last.Threads > 0 {
 			w.inUse = append(w.inUse, flowSize{f, len(f.turns)})
 		} else {
 			f.observedAt = now
@@ -60,7 +61,10 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 		if time.Duration(now-f.flow.observedAt) >= observePerTurn*time.Duration(f.turns) {
 			w.update(f.flow, now)
 		}
+	}
+	for _, f := range w.inUse {
 		s.mu.Lock()
+		f.flow.extra = w.crowd.extra(f.flow.limiter.last)
 		if s.mayStartLocked(f.flow) {
 			s.dispatchLocked(f.flow)
 		} else {
@@ -75,21 +79,19 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	s := w.s
 	s.mu.Lock()
 	w.turns = append(w.turns[:0], f.turns...)
-	started, finished := f.started, f.finished
-	f.started, f.finished = 0, 0
+	p := f.takeProgressLocked(stampOf(s.Exact()))
 	s.mu.Unlock()
 
 	elapsed := time.Duration(now - max(f.observedAt, w.awakeSince))
 	f.observedAt = now
-	o := f.limiter.observe(w.sample(), elapsed, w.shares.of(f.limiter))
-	o.Started, o.Finished = started, finished
-	f.limiter = w.shares.decide(f.limiter, o)
+	o := observe(w.sample(), p, elapsed, s.cpus())
+	f.limiter = w.crowd.decide(f.limiter, o)
 	for _, d := range w.turns {
 		if d.history.cpu >= computedAfter {
 			d.computed.Store(true)
 		}
-		if d.history.overdue {
-			d.overdue.Store(true)
+		if d.history.blocked && !d.blocked.Load() {
+			d.blocked.Store(true)
 		}
 	}
 	clear(w.turns)
@@ -97,8 +99,8 @@ func (w *flowWatcher) update(f *flow, now int64) {
 
 	s.mu.Lock()
 	f.limit = int(f.limiter.limit)
-	f.expensive = f.limiter.cost() >= longTurn
-	f.computing = o.Lasting+o.Overdue > 0
+	f.expensive = f.limiter.expensive()
+	f.lasting = o.Heavy+o.waiters() > 0
 	f.addScoreLocked(time.Duration(o.waiters()) * seenScore)
 	if s.record != nil {
 		s.record(f, f.limiter.last)
@@ -116,7 +118,7 @@ func (w *flowWatcher) sample() []sample {
 		w.samples = append(w.samples, sample{state, begun, &d.history})
 	}
 	if !known {
-		guessStates(w.samples, activeGoroutines(), len(w.s.tokens))
+		guessStates(w.samples, activeGoroutines(), w.s.cpus())
 	}
 	return w.samples
 }

@@ -43,7 +43,10 @@ type worker struct {
 	pops    int   // from the token's queue
 	mark    int   // pops when all that was in the queue at markAt has been taken
 	markAt  int64
-	_       apart
+
+	extraUntil int64 // when it lets other goroutines run, if its flow is beyond its limit
+
+	_ apart
 }
 
 func (w *worker) hold(k *token) {
@@ -79,6 +82,7 @@ const (
 	whyHandover        // it found a parked turn to go on with: w.resume
 	whyNothing         // nothing to do, or no token
 	whyEnded           // its goroutine ends, see gone
+	whyWoke            // it stands in for a locked turn, see parkLocked
 )
 
 // Coro is a coroutine on which turns run.
@@ -120,6 +124,10 @@ func (c *Coro) Runs(t *Task) bool { return c.task == t }
 
 // Park suspends the turn that runs on c until its task is made ready, and lets the worker do other things. Only if Mine.
 func (c *Coro) Park(p Parker) {
+	if goid.Locked() {
+		c.parkLocked(p)
+		return
+	}
 	t := c.task
 	t.parked = c
 	c.commit = p
@@ -159,6 +167,19 @@ func (c *Coro) Progress() (enough bool) {
 	return c.ticked
 }
 
+// Continues reports whether the turn may go on after [SetKey]. If not, it should end and ask for another, so that it waits
+// with the turns of its new key, and counts as one of them.
+func (c *Coro) Continues() bool { return c.task.flow == c.w.flow || c.changeFlow() }
+
+func (c *Coro) changeFlow() bool {
+	w := c.w
+	if w.tok.Load() == nil || w.s.slowFlow(c.task) != nil {
+		return false
+	}
+	w.flow = c.task.flow
+	return true
+}
+
 // Lost reports that the monitor has taken the turn's token: it should end soon.
 func (c *Coro) Lost() bool { return c.w.tok.Load() == nil && !c.w.startedDetached() }
 
@@ -176,7 +197,7 @@ func (c *Coro) Settle() (long bool) {
 		return w.s.settleDetached(c.task, &w.runner)
 	}
 	if lasted {
-		w.s.noteLasted(c.task, time.Duration(w.last-w.begun))
+		w.s.noteLasted(w.flow, time.Duration(w.last-w.begun))
 	}
 	return c.task.ended(lasted, false)
 }
@@ -277,6 +298,7 @@ func (w *worker) main() {
 				break
 			}
 			w.startClock()
+			w.extraUntil = w.last + longTurn
 			continue
 		}
 		c := w.resume
@@ -306,21 +328,8 @@ func (w *worker) nextDetached() bool {
 		return false
 	}
 	w.g = 0
-	if w.task == nil {
-		s.mu.Lock()
-		began := w.detached.Load().began
-		f := s.finishLocked(&w.runner)
-		if !s.mayStartLocked(f) || f.queue.head.plain || f.score.Load() == 0 {
-			s.live++
-			s.dispatchLocked(f)
-			return false
-		}
-		w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
-		computed := f.expensive && s.Now()-began > longTurn // one stall can make a cheap flow look expensive
-		s.dispatchLocked(f)
-		if computed { // the last turn may have woken goroutines, such as the writer of a connection
-			runtime.Gosched()
-		}
+	if w.task == nil && !w.takeNext() {
+		return false
 	}
 	s.begin(w.detached.Load())
 	w.startClock()
@@ -329,6 +338,49 @@ func (w *worker) nextDetached() bool {
 		w.resume, t.parked = t.parked, nil
 	}
 	return true
+}
+
+// takeNext finishes the worker's detached turn, and takes the next task of its flow if that may start.
+func (w *worker) takeNext() bool {
+	s := w.s
+	s.mu.Lock()
+	d := w.detached.Load()
+	f := d.flow
+	short := s.accountLocked(d) <= longTurn
+	if w.owesYieldLocked(f, short) {
+		// It keeps its place in the flow, but takes no task yet, which would have to wait with it.
+		workers := int64(len(f.turns))
+		s.mu.Unlock()
+		rested := s.refresh()
+		runtime.Gosched()
+		now := s.refresh()
+		w.extraUntil = now + max((now-rested)/workers, longTurn) // together they run as long as they have waited
+		s.mu.Lock()
+	}
+	w.removeLocked()
+	// A short turn passes its place on, whatever the limit: a new worker might wait long for a CPU.
+	mayStart := short && f.queue.n > 0 || s.mayStartLocked(f)
+	taken := mayStart && !f.queue.head.plain && f.score.Load() > 0
+	if taken {
+		w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
+	} else {
+		s.live++
+	}
+	s.dispatchLocked(f)
+	return taken
+}
+
+// owesYieldLocked reports whether the worker must let other goroutines run before its next turn of f. The last turn may
+// have woken some, such as the writer of a connection.
+func (w *worker) owesYieldLocked(f *flow, short bool) bool {
+	switch {
+	case f.queue.n == 0, !short && len(f.turns) > f.limit+f.extra:
+		return false // it has no next turn
+	case f.expensive && !short: // one stall can make a cheap flow look expensive
+		return true
+	}
+	// Extra workers would otherwise each use a whole time slice, however cheap their turns are.
+	return len(f.turns) > f.limit && w.s.Now() > w.extraUntil
 }
 
 // came sees to a coroutine that has come back.
@@ -407,6 +459,7 @@ func (c *Coro) body(yield func(struct{}) bool) {
 		c.task = t
 		c.w.flow, c.w.g = t.flow, c.g
 		again := c.w.s.turn(t, c)
+		DiscardLockedThread()
 		c.task = nil
 		if again {
 			c.w.s.requeue(t, c.w)
@@ -427,7 +480,7 @@ func (w *worker) find(c *Coro) *Task {
 	}
 	w.picks++
 	// A guest goes back to wait for more at once. A worker that has nothing to do must not keep its token in Go's queue.
-	if w.yield && w.guest == nil && (k.hasWork() || s.glen.Load() > 0) {
+	if w.yield && w.guest == nil && (k.hasWork() || s.glen.Load() > 0) && w.last >= s.restAt.Load() {
 		w.rest()
 	}
 	w.begun = w.last
@@ -515,8 +568,9 @@ func (w *worker) pop(k *token) *Task {
 	if t == nil {
 		t = s.popShared()
 	}
-	for i := 1; t == nil && i < len(s.tokens); i++ {
-		if other := s.tokens[(k.id+i)%len(s.tokens)]; other.stealable() {
+	tokens := s.tokens()
+	for i := 1; t == nil && i < len(tokens); i++ {
+		if other := tokens[(k.id+i)%len(tokens)]; other.stealable() {
 			t = other.steal(k)
 		}
 	}

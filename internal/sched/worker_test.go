@@ -3,6 +3,7 @@
 package sched
 
 import (
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,20 +21,19 @@ func TestTokenTakenBetweenTurns(t *testing.T) {
 		s, gate := New(1, turn), make(slowParker)
 		parks := newJob(func(c *Coro) bool { c.Park(gate); return false })
 		s.Ready(&parks.Task, nil)
-		s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil)
+		var ran atomic.Bool
+		s.Ready(&newJob(func(*Coro) bool { return ran.Swap(true) }).Task, nil)
 		<-time.After(time.Second)
-		k := s.tokens[0]
-		s.take(k, k.holder.Load(), true) // as the monitor does after a stale sample
-		if s.detachedTurns() != 1 {
-			t.Error("the token was not taken")
+		if s.rested.count.Load() != 1 || !ran.Load() {
+			t.Error("the token was not taken for the task that waits")
 		}
 		close(gate)
 		synctest.Wait()
 		s.Ready(&parks.Task, nil)
 		s.Close()
 		synctest.Wait()
-		if s.live != 0 || s.detachedTurns() != 0 {
-			t.Errorf("live is %d and lost %d after Close", s.live, s.detachedTurns())
+		if s.live != 0 || s.rested.count.Load() != 0 {
+			t.Errorf("live is %d and lost %d after Close", s.live, s.rested.count.Load())
 		}
 	})
 }

@@ -8,3 +8,10 @@ type Labeled interface {
 	// MessageLabel is called on the zero value. The labels that one process can get must differ.
 	MessageLabel() string
 }
+
+// Wrapper is one of Banyan's own messages that runs the handler of a user's message, such as a post. It waits for its
+// turn with the wrappers of the same message type.
+type Wrapper interface {
+	// WrappedName returns the registered name of the user's message.
+	WrappedName() string
+}

@@ -43,13 +43,15 @@ var runtimeMutations = []mutation{
 			return m.db.log().Verify(ctx)
 		}()`)},
 	{42, "system-call-counts-as-computing", "internal/sched.TestObserve", change("internal/sched/limit.go",
-		`case turn.state == goid.Blocked, turn.state == goid.InSyscall:`,
-		`case turn.state == goid.Blocked, !BUG && turn.state == goid.InSyscall:`)},
-	{43, "overdue-time-does-not-grow", "internal/sched.TestGeneratedLoads", change("internal/sched/limit.go",
-		`sets := min(o.Overdue/o.CPUs, maxOverdue)`,
-		`sets := min(o.Overdue/o.CPUs, maxOverdue)
+		`|| turn.state == goid.OnThread {
+			o.addBlocked(turn)`,
+		`|| !BUG && turn.state == goid.OnThread {
+			o.addBlocked(turn)`)},
+	{43, "waiting-tasks-do-not-age", "internal/sched.TestCheapTurnsWaitLittleInAnyMix", change("internal/sched/aging.go",
+		`left := tolerated(o.CPUs) - c.heavy`,
+		`left := tolerated(o.CPUs) - c.heavy
 		if BUG {
-			sets = 0
+			left = -1
 		}`)},
 	{44, "exactly-half-never-takes-over", "roster.TestSurvivesTheLossOfEachNodeInTurn", change("roster/view.go",
 		`return v.bothSides || slices.Min(side) < missing[0]`,

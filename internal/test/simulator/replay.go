@@ -52,7 +52,7 @@ var moduleEdits = []sourceEdit{
 	{"call_pool.go", "func stripe() int {", "$0 return 0"},
 	{"dist/slow.go", "uint32(goid.ID()>>4)", "goid.Number()<<1"},
 	{"internal/goid/state_asm.go", "peek(id+stackGuardOffset) == stackPreempt", "false"},
-	{"internal/goid/locked.go", "const Tested = true", `$0
+	{"internal/goid/locked_trace.go", "\t\"sync\"\n)", `$0
 		func Number() (n uint32) {
 			var header [32]byte
 			for _, c := range header[:runtime.Stack(header[:], false)] { n = n*131 + uint32(c) }

@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Raise the version here and in tested_other.go. Then run: bash .ci/nightly builds
+
+//go:build (amd64 || arm64) && !banyan_portable && !go1.28
+
+package goid
+
+// Tested reports whether a goroutine may take another's place in iter.Pull at any time.
+const Tested = true

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import "time"
+
+// The limit of a flow (limit.go) rests on estimates, and a cheap turn may be queued behind turns that belie them. So a
+// flow gets extra turns beyond its limit, by two rules:
+//
+//  1. Until the node is known to be crowded with heavy turns, a flow whose tasks wait is as free as goroutines are.
+//     The flows share the turns that are left until then.
+//  2. On a crowded node, only overdue turns make way for others. So the wait grows linearly with the turns ahead that
+//     never return, until there are so many that more would cost the node its heartbeats.
+//
+// Neither rule asks why a turn lasts.
+
+const (
+	// timeSlice is how long Go lets a goroutine run while others wait.
+	timeSlice = 10 * time.Millisecond
+
+	overdueAfter = 500 * time.Millisecond
+)
+
+// tolerated returns the number of heavy turns up to which a node is not crowded. It is 64, plus a margin for cheap turns
+// that look heavy because Go has preempted them.
+func tolerated(cpus int) int { return 64 + 4*cpus }
+
+// mostOverdue returns the number of overdue turns that may make way. Each delays the reader of a connection by one or
+// two time slices on one CPU.
+func mostOverdue(cpus int) int { return tolerated(cpus) + 32*cpus }
+
+// overdueTime returns how long a turn must compute to be overdue. While heavy turns finish, the queue moves without more
+// of them.
+func (o observation) overdueTime() time.Duration { return max(overdueAfter, 2*o.HeavyTook) }
+
+// aged reports whether a task of the flow has waited for longer than a goroutine waits behind one other.
+func (o observation) aged() bool { return o.Waited >= timeSlice }
+
+// crowd holds sums over the last observations of all flows.
+type crowd struct {
+	// heavy is a lower bound of the heavy turns that compete. A flow's turns start in order, so those that have finished
+	// while its first task has waited were all ahead of that task, together with those that still run.
+	heavy   int
+	overdue int
+	threads int
+
+	agedFlows, heavyFlows int // a flow that is both counts only as aged
+}
+
+// add adds an observation to the sums, or removes it if sign is -1.
+func (c *crowd) add(o observation, sign int) {
+	c.heavy += sign * (o.Heavy + o.Overtakers)
+	c.overdue += sign * o.Overdue
+	c.threads += sign * o.Threads
+	switch {
+	case o.aged():
+		c.agedFlows += sign
+	case o.Heavy > 0:
+		c.heavyFlows += sign
+	}
+}
+
+// round returns how long the heavy turns of a node that is not crowded make a woken turn wait for a CPU. A flow of cheap
+// turns has that much more of them runnable, without being at fault.
+func (c crowd) round(cpus int) time.Duration {
+	if c.heavy > tolerated(cpus) {
+		return 0
+	}
+	return time.Duration(c.heavy) * timeSlice / time.Duration(cpus)
+}
+
+// decide returns the state of a flow after an observation, and updates the sums.
+func (c *crowd) decide(l limiter, o observation) limiter {
+	c.add(l.last, -1)
+	c.add(o, +1)
+	return l.next(o, *c)
+}
+
+// extra returns the turns that a flow may have beyond its limit. The sums must include o.
+func (c crowd) extra(o observation) int {
+	left := tolerated(o.CPUs) - c.heavy
+	switch {
+	case left < 0:
+		others := c.overdue - o.Overdue
+		return min(o.Overdue, max(mostOverdue(o.CPUs)-others, 0))
+	case o.aged():
+		return o.Heavy + left/c.agedFlows
+	case o.Heavy > 0: // its next task must not wait for the monitor, which the heavy turns may delay
+		return o.Heavy + left/(c.agedFlows+c.heavyFlows)
+	}
+	return 0
+}
+
+// wasHeavy judges a turn that has finished by what the monitor has seen it do. Samples miss most turns of a few
+// milliseconds, but show whether their flow is expensive.
+func wasHeavy(took time.Duration, computed, blocked, expensive bool) bool {
+	if took <= longTurn {
+		return false
+	}
+	return computed || expensive && !blocked
+}
+
+// heavyEnds remembers the latest heavy turns of a flow that have finished.
+type heavyEnds struct {
+	times []stamp       // oldest first
+	took  time.Duration // the last one
+}
+
+// add notes the end of a turn. It keeps just enough of them to show that the node is crowded.
+func (e *heavyEnds) add(now stamp, took time.Duration, cpus int) {
+	e.times = append(e.times[max(len(e.times)-tolerated(cpus), 0):], now)
+	e.took = took
+}
+
+// after returns the number of turns that have finished after a time, and forgets the others.
+func (e *heavyEnds) after(at stamp) int {
+	for len(e.times) > 0 && int32(e.times[0]-at) <= 0 {
+		e.times = e.times[1:]
+	}
+	return len(e.times)
+}

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import (
+	"iter"
+	"runtime"
+
+	"github.com/banyan-go/banyan/internal/goid"
+)
+
+// Go ends the program if a coroutine switches or exits while it is locked to its thread. So a turn that has called
+// runtime.LockOSThread waits like an ordinary goroutine, and gives up its thread before it ends.
+
+// parkLocked is Park for a locked turn. The worker that would resume the turn finds a stand-in, which only wakes it.
+func (c *Coro) parkLocked(p Parker) {
+	t, w := c.task, c.w
+	woken := make(chan struct{})
+	t.parked = &Coro{why: whyWoke, next: func() (struct{}, bool) {
+		close(woken)
+		return struct{}{}, true
+	}}
+	if !p.CommitPark() {
+		t.parked = nil
+		return
+	}
+	if k := w.tok.Load(); k != nil {
+		w.s.take(k, &w.runner, turnBlocks)
+	}
+	<-woken
+	w.s.AwaitResume()
+}
+
+// DiscardLockedThread reports whether the calling goroutine was locked to its thread. If so, it continues unlocked on
+// another, and the thread exits, as it does with a goroutine that returns: it may be in another namespace, for example.
+func DiscardLockedThread() bool {
+	if !goid.Locked() {
+		return false
+	}
+	discardThread()
+	return true
+}
+
+// discardThread hands the thread to a goroutine that locks it and returns. A switch of coroutines does so without the
+// scheduler, which would run other goroutines on it. Only a preemption during that switch can foil it.
+func discardThread() {
+	waiting, locked := make(chan func(struct{}) bool), make(chan struct{})
+	go func() {
+		next, _ := iter.Pull(func(yield func(struct{}) bool) {
+			waiting <- yield
+			<-locked // its return resumes the goroutine that has called yield
+		})
+		next()
+		runtime.LockOSThread()
+		close(locked)
+	}()
+	yield := <-waiting
+	for goid.Locked() {
+		runtime.UnlockOSThread()
+	}
+	yield(struct{}{})
+}
