@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -68,7 +69,8 @@ func (p *Self) Err() error {
 		return p.life().Err()
 	}
 	if _, ok := p.mine(); !ok {
-		return context.Canceled
+		// Never nil: the caller may have seen the Done of an earlier turn close, and package context would panic.
+		return cmp.Or(p.latestTurn().Err(), context.Canceled)
 	}
 	if t := p.currentTurn(); t != nil {
 		return t.Err()
@@ -119,10 +121,11 @@ func (p *Self) AfterFunc(f func()) (stop func() bool) {
 	return context.AfterFunc(p.turnContext(), f)
 }
 
-// turnContext gives the current turn's; a goroutine that is not in the turn gets one that has ended.
+// turnContext gives the current turn's. Another goroutine gets it only if the handler has asked for it: a library that
+// the handler calls may wait for Done in goroutines of its own, as the client of HTTP/2 does.
 func (p *Self) turnContext() *turnContext {
 	if _, ok := p.mine(); !ok {
-		return endedTurn()
+		return p.latestTurn()
 	}
 	if t := p.currentTurn(); t != nil {
 		return t
@@ -145,9 +148,14 @@ func (p *Self) currentTurn() *turnContext {
 	if !p.hasTurn {
 		return nil
 	}
+	return p.latestTurn()
+}
+
+// latestTurn returns the last context that a turn has asked for, or one that has ended.
+func (p *Self) latestTurn() *turnContext {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ext == nil || p.ext.formerGate != nil {
+	if p.ext == nil || p.ext.turn == nil || p.ext.formerGate != nil {
 		return endedTurn()
 	}
 	return p.ext.turn

@@ -45,7 +45,8 @@ type record struct {
 	mayNeedServer bool
 	// turnKey is the scheduler's key for the turns that this message begins; 0 if all types of server share the record.
 	turnKey      sched.Key
-	wrappedNames sync.Map // sched.Key to string, if wraps is set; there are only so many keys
+	wrappedKeys  sync.Map     // of string to sched.Key, if wraps is set
+	wrappedCount atomic.Int32 // of wrappedKeys
 
 	wire      atomic.Pointer[wireName]  // set by registration, nil before
 	replyFits atomic.Bool               // the reply's type can come from other nodes

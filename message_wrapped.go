@@ -12,14 +12,21 @@ import (
 // The scheduler's key of a turn.Wrapper depends on its value. The query of a call may be read only after the call has
 // been claimed, so the envelope of a call has the key in word[1].
 
+// maxWrappedKeys bounds the keys of one record, because the names come from other nodes. Further names share one.
+const maxWrappedKeys = 256
+
 // keyOfWrapper returns the key for a cast or a query of r. A message with a string is always in a box.
 func (r *record) keyOfWrapper(box unsafe.Pointer) sched.Key {
 	name := r.msg.pointer(box).(turn.Wrapper).WrappedName()
-	key := r.turnKey.With(name)
-	if _, known := r.wrappedNames.Load(key); !known {
-		r.wrappedNames.Store(key, name)
+	if key, known := r.wrappedKeys.Load(name); known {
+		return key.(sched.Key)
 	}
-	return key
+	if name == "" || r.wrappedCount.Load() >= maxWrappedKeys {
+		return r.turnKey
+	}
+	r.wrappedCount.Add(1)
+	key, _ := r.wrappedKeys.LoadOrStore(name, sched.NewKey())
+	return key.(sched.Key)
 }
 
 // callEnvelope returns the envelope of a call that the caller is about to send.
@@ -42,8 +49,11 @@ func (e *envelope) wrappedKey() sched.Key {
 // queuedType is typeName with the name of a wrapped message, as in "post shop.Render".
 func (e *envelope) queuedType() string {
 	if e.rec.wraps {
-		if name, ok := e.rec.wrappedNames.Load(e.wrappedKey()); ok && name != "" {
-			return e.rec.name + " " + name.(string)
+		want := e.wrappedKey()
+		for name, key := range e.rec.wrappedKeys.Range {
+			if key == want {
+				return e.rec.name + " " + name.(string)
+			}
 		}
 	}
 	return e.rec.typeName(e)

@@ -120,7 +120,7 @@ func WithCallTimeout(d time.Duration) Option { return option(func(c *config) { c
 // that changes. Handlers that are blocked do not count, so I/O needs no higher value.
 func WithWorkers(n int) Option { return option(func(c *config) { c.workers = n }) }
 
-// Start starts a node. Its name is like shop@host; without a transport any name will do.
+// Start starts a node. Its name is like shop@host, also without a transport.
 func Start(name string, opts ...Option) (*Node, error) {
 	if i := strings.IndexByte(name, '@'); i <= 0 || i == len(name)-1 || strings.Count(name, "@") != 1 || len(name) > 255 {
 		return nil, fmt.Errorf("banyan: node name %q: want name@host, at most 255 bytes", name)

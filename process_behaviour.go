@@ -165,6 +165,7 @@ func (p *Self) begin() (goOn bool) {
 	if p.hasTurn {
 		p.endTurnContext()
 	}
+	p.checkThread()
 	return !p.Ending()
 }
 

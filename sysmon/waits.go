@@ -15,7 +15,8 @@ import (
 const longWaitTime = 2 * time.Second
 
 const longWaitAdvice = "The handlers of that message type need more CPU than the node has, or some of them compute " +
-	"and never return. Check the busiest processes in the CPU profile. Add CPUs or nodes, or split the work."
+	"and never return, or thousands of them occupy threads. Check the busiest processes in the CPU profile. " +
+	"Add CPUs or nodes, or split the work. Only a restart stops a handler that never returns."
 
 // turnWaits is the state of the alarm LongWait.
 type turnWaits struct {

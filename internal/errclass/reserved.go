@@ -22,6 +22,7 @@ var reserved = []string{
 	"another entity is taking a unique value, or its node is unavailable; try again",
 	"another process has closed this process's session",
 	"bad format or arguments",
+	"banyan: a handler or constructor has returned with its thread locked: call runtime.UnlockOSThread, or use banyan.Go for a process that keeps its thread",
 	"banyan: interceptor called next twice",
 	"banyan: interceptor returned nil without calling next",
 	"banyantest: the node has been killed",

@@ -13,5 +13,5 @@
 // [Locked] read that from the goroutine's record. They only read, so they are enabled on every version of Go on which a
 // self-test finds the fields.
 //
-// The build tag banyan_portable turns all of this off. ID and Locked then parse a stack trace, which takes microseconds.
+// The build tag banyan_portable turns all of this off, except for [Pin]. ID and Locked then parse a stack trace, which takes microseconds.
 package goid

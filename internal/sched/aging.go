@@ -21,30 +21,33 @@ const (
 	overdueAfter = 500 * time.Millisecond
 )
 
-// tolerated returns the number of heavy turns up to which a node is not crowded. It is 64, plus a margin for cheap turns
-// that look heavy because Go has preempted them.
+// tolerated returns the number of heavy turns up to which a node is not crowded. It is 64, plus a margin for cheap
+// turns that look heavy because Go has preempted them.
 func tolerated(cpus int) int { return 64 + 4*cpus }
 
 // mostOverdue returns the number of overdue turns that may make way. Each delays the reader of a connection by one or
 // two time slices on one CPU.
 func mostOverdue(cpus int) int { return tolerated(cpus) + 32*cpus }
 
-// overdueTime returns how long a turn must compute to be overdue. While heavy turns finish, the queue moves without more
-// of them.
+// overdueTime returns how long a turn must compute to be overdue. While heavy turns finish, the queue moves without
+// more of them.
 func (o observation) overdueTime() time.Duration { return max(overdueAfter, 2*o.HeavyTook) }
 
 // aged reports whether a task of the flow has waited for longer than a goroutine waits behind one other.
 func (o observation) aged() bool { return o.Waited >= timeSlice }
 
+// stretched reports whether the flow has heavy turns, or more that need a CPU than there are CPUs.
+func (o observation) stretched() bool { return o.Heavy > 0 || o.Runnable+o.Computing > o.CPUs }
+
 // crowd holds sums over the last observations of all flows.
 type crowd struct {
-	// heavy is a lower bound of the heavy turns that compete. A flow's turns start in order, so those that have finished
-	// while its first task has waited were all ahead of that task, together with those that still run.
+	// heavy is a lower bound of the heavy turns that compete. A flow's turns start in order, so those that have
+	// finished while its first task has waited were all ahead of that task, together with those that still run.
 	heavy   int
 	overdue int
 	threads int
 
-	agedFlows, heavyFlows int // a flow that is both counts only as aged
+	agedFlows, stretchedFlows int // a flow that is both counts only as aged
 }
 
 // add adds an observation to the sums, or removes it if sign is -1.
@@ -55,13 +58,13 @@ func (c *crowd) add(o observation, sign int) {
 	switch {
 	case o.aged():
 		c.agedFlows += sign
-	case o.Heavy > 0:
-		c.heavyFlows += sign
+	case o.stretched():
+		c.stretchedFlows += sign
 	}
 }
 
-// round returns how long the heavy turns of a node that is not crowded make a woken turn wait for a CPU. A flow of cheap
-// turns has that much more of them runnable, without being at fault.
+// round returns how long the heavy turns of a node that is not crowded make a woken turn wait for a CPU. A flow of
+// cheap turns has that much more of them runnable, without being at fault.
 func (c crowd) round(cpus int) time.Duration {
 	if c.heavy > tolerated(cpus) {
 		return 0
@@ -81,12 +84,13 @@ func (c crowd) extra(o observation) int {
 	left := tolerated(o.CPUs) - c.heavy
 	switch {
 	case left < 0:
+		// A few always make way, or one flow could leave all others to be stopped by their first endless turns.
 		others := c.overdue - o.Overdue
-		return min(o.Overdue, max(mostOverdue(o.CPUs)-others, 0))
+		return min(o.Overdue, max(mostOverdue(o.CPUs)-others, 2*o.CPUs))
 	case o.aged():
 		return o.Heavy + left/c.agedFlows
-	case o.Heavy > 0: // its next task must not wait for the monitor, which the heavy turns may delay
-		return o.Heavy + left/(c.agedFlows+c.heavyFlows)
+	case o.stretched(): // its next task must not wait for the monitor, which its turns may delay
+		return o.Heavy + left/(c.agedFlows+c.stretchedFlows)
 	}
 	return 0
 }
@@ -102,20 +106,24 @@ func wasHeavy(took time.Duration, computed, blocked, expensive bool) bool {
 
 // heavyEnds remembers the latest heavy turns of a flow that have finished.
 type heavyEnds struct {
-	times []stamp       // oldest first
-	took  time.Duration // the last one
+	times  []stamp       // oldest first
+	active time.Duration // of the last one: see history
 }
 
 // add notes the end of a turn. It keeps just enough of them to show that the node is crowded.
-func (e *heavyEnds) add(now stamp, took time.Duration, cpus int) {
+func (e *heavyEnds) add(now stamp, active time.Duration, cpus int) {
 	e.times = append(e.times[max(len(e.times)-tolerated(cpus), 0):], now)
-	e.took = took
+	e.active = active
 }
 
-// after returns the number of turns that have finished after a time, and forgets the others.
-func (e *heavyEnds) after(at stamp) int {
-	for len(e.times) > 0 && int32(e.times[0]-at) <= 0 {
+// after returns the number of turns that have finished after a time, and for how long the last has needed a CPU. It
+// forgets the others.
+func (e *heavyEnds) after(at stamp) (turns int, active time.Duration) {
+	for len(e.times) > 0 && e.times[0].since(at) == 0 {
 		e.times = e.times[1:]
 	}
-	return len(e.times)
+	if len(e.times) == 0 {
+		return 0, 0
+	}
+	return len(e.times), e.active
 }

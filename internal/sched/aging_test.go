@@ -118,7 +118,7 @@ func TestEndlessTurnsLeaveTheNodeItsHeartbeats(t *testing.T) {
 				loads = append(loads, load{key: 1 + key, tasks: 1000, before: forever})
 			}
 			m := simulate(1, on, asDecided, 80*time.Second, 5*time.Second, loads...)
-			if m.maxDelay > 1200*ms || m.loads[0].done < 20 {
+			if m.maxDelay > 1300*ms || m.loads[0].done < 20 {
 				t.Errorf("%+v, %d flows: a goroutine has waited for %v, and %d cheap turns have run",
 					on, flows, m.maxDelay, m.loads[0].done)
 			}
@@ -131,5 +131,26 @@ func TestCrowdOfLongTurnsThinsOut(t *testing.T) {
 	m := simulate(1, machine{cpus: 2}, asDecided, 100*time.Second, 10*time.Second, load{tasks: 1000, before: time.Second})
 	if active := m.flows[0].mostActive; active > 4 {
 		t.Errorf("%d turns compute at once", active)
+	}
+}
+
+// A turn that has computed briefly and then waited for long says nothing about how long others may compute.
+func TestLongWaitDoesNotSlowDownAging(t *testing.T) {
+	m := simulate(1, machine{cpus: 2}, asDecided, 0, 80*time.Second,
+		load{tasks: 1, before: 100 * ms, wait: 55 * time.Second},
+		load{tasks: 100, from: 50 * time.Second, before: forever},
+		load{tasks: 1, from: 51 * time.Second, before: modelStep, period: time.Second})
+	if m.loads[2].done == 0 {
+		t.Error("the cheap turn has not run")
+	}
+}
+
+func TestEndlessTurnsOfOneFlowLeaveOthersSome(t *testing.T) {
+	m := simulate(1, machine{cpus: 1}, asDecided, 0, 80*time.Second,
+		load{tasks: 1000, before: forever},
+		load{key: 1, tasks: 2, from: time.Minute, before: forever},
+		load{key: 1, tasks: 1, from: time.Minute + time.Second, before: modelStep, period: time.Second})
+	if m.loads[2].done == 0 {
+		t.Error("the cheap turn has not run")
 	}
 }

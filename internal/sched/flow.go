@@ -63,15 +63,16 @@ type flow struct {
 type detachedTurn struct {
 	flow     *flow
 	runner   *runner
-	index    int         // in flow.turns; guarded by Scheduler.mu
-	created  int64       // when it was started or detached
-	starting atomic.Bool // its runner has not called begin
-	finished bool        // guarded by Scheduler.mu
-	began    int64       // set by begin, or by the monitor that has detached it
-	taken    bool        // the monitor has detached it
-	computed atomic.Bool // the monitor has seen it compute for long
-	blocked  atomic.Bool // the monitor has seen it block
-	history  history     // monitor only
+	index    int          // in flow.turns; guarded by Scheduler.mu
+	created  int64        // when it was started or detached
+	starting atomic.Bool  // its runner has not called begin
+	finished bool         // guarded by Scheduler.mu
+	began    int64        // set by begin, or by the monitor that has detached it
+	taken    bool         // the monitor has detached it
+	computed atomic.Bool  // the monitor has seen it compute for long
+	blocked  atomic.Bool  // the monitor has seen it block
+	active   atomic.Int64 // history.active, once it has computed for long
+	history  history      // monitor only
 }
 
 // runner is the part of a worker or Plain that the monitor sees. While holding is set, it has either tok or detached.
@@ -280,7 +281,7 @@ func (s *Scheduler) accountLocked(d *detachedTurn) (took time.Duration) {
 		f.addScoreLocked(-max(took, shortTurn))
 	}
 	if wasHeavy(took, d.computed.Load(), d.blocked.Load(), f.expensive) {
-		f.heavyEnds.add(stampOf(now), took, s.cpus())
+		f.heavyEnds.add(stampOf(now), time.Duration(d.active.Load()), s.cpus())
 	}
 	return took
 }
@@ -307,14 +308,14 @@ func (s *Scheduler) finish(r *runner) {
 
 // takeProgressLocked returns the progress of f since the last call.
 func (f *flow) takeProgressLocked(now stamp) progress {
-	p := progress{Started: f.started, Finished: f.finished, HeavyTook: f.heavyEnds.took}
+	p := progress{Started: f.started, Finished: f.finished}
 	f.started, f.finished = 0, 0
 	readyAt := now
 	if first := f.queue.head; first != nil {
 		readyAt = first.readyAt
 	}
 	p.Waited = now.since(readyAt)
-	p.Overtakers = f.heavyEnds.after(readyAt)
+	p.Overtakers, p.HeavyTook = f.heavyEnds.after(readyAt)
 	return p
 }
 

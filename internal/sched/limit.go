@@ -8,8 +8,8 @@ import (
 	"github.com/banyan-go/banyan/internal/goid"
 )
 
-// This file decides how many turns of one flow may be in progress, if its estimates are right. aging.go adds what bounds
-// the cost of a wrong one. Neither reads a clock or shared state.
+// This file decides how many turns of one flow may be in progress, if its estimates are right. aging.go adds what
+// bounds the cost of a wrong one. Neither reads a clock or shared state.
 //
 // The monitor passes the state of each turn to observe, and the result to next. The limit is the number of blocked
 // turns, which cost nothing, plus an allowance of runnable turns, which depends on the CPU time of a turn. The limit
@@ -44,7 +44,8 @@ const (
 	// wake-ups do not count, because a lower limit would not reduce them.
 	residentAge = time.Second
 
-	// maxThreads bounds the turns that occupy a thread while they are blocked. Go ends a program that has 10,000 threads.
+	// maxThreads bounds the turns that occupy a thread while they are blocked. Go ends a program that has 10,000
+	// threads.
 	maxThreads = 4096
 )
 
@@ -66,9 +67,9 @@ type sample struct {
 	history *history
 }
 
-// guessStates replaces unknown states. It assumes that the program's active goroutines all belong to this flow. That
-// bounds turns that compute as usual, and errs toward a low limit for others.
-func guessStates(turns []sample, active, cpus int) {
+// guessStates replaces unknown states. It assumes that the program's active goroutines and its threads all belong to
+// this flow. That bounds turns that compute or occupy threads, and errs toward a low limit for others.
+func guessStates(turns []sample, active, threads, cpus int) {
 	guessed := 0
 	for i := range turns {
 		switch {
@@ -80,6 +81,8 @@ func guessStates(turns []sample, active, cpus int) {
 			turns[i].state = goid.Preempted
 		case guessed < active:
 			turns[i].state = goid.Runnable
+		case guessed < active+threads:
+			turns[i].state = goid.OnThread
 		default:
 			turns[i].state = goid.Blocked
 		}
@@ -107,7 +110,7 @@ type progress struct {
 	Started, Finished int           // turns since the previous observation
 	Waited            time.Duration // by the first task in the queue; 0 if there is none
 	Overtakers        int           // heavy turns that have finished while that task has waited
-	HeavyTook         time.Duration // the duration of the last heavy turn that has finished
+	HeavyTook         time.Duration // for how long the last of them has needed a CPU
 }
 
 // observe counts the turns of a flow, and updates their histories.
@@ -130,7 +133,10 @@ func observe(turns []sample, p progress, elapsed time.Duration, cpus int) observ
 func (o *observation) addBlocked(turn sample) {
 	h := turn.history
 	h.awake = false
-	h.active = max(min(h.active, overdueAfter)-o.Elapsed, 0)
+	if h.overdue {
+		h.active = min(h.active, overdueAfter)
+	}
+	h.active = max(h.active-o.Elapsed, 0)
 	// A wait for the garbage collector looks like any other, so a heavy turn has to stay blocked for a while.
 	if h.active == 0 {
 		h.heavy, h.overdue = false, false

@@ -247,7 +247,7 @@ func (m *model) advance(turn *modelTurn) {
 	l.done++
 	h, took := turn.history, m.now-turn.began
 	if wasHeavy(took, h.cpu >= computedAfter, h.blocked, f.limiter.expensive()) {
-		f.heavyEnds.add(stampOf(int64(m.now)), took, m.cpus)
+		f.heavyEnds.add(stampOf(int64(m.now)), h.active, m.cpus)
 	}
 	m.after(turn.readyAt+l.period-m.now, func() { m.ready(l) })
 }
@@ -278,7 +278,7 @@ func (m *model) observe() {
 		}
 		f.turns = live
 		if !f.foreign {
-			guessStates(samples, active, m.cpus)
+			guessStates(samples, active, m.cpus, m.cpus)
 			m.decide(f, samples, elapsed)
 		}
 		f.progress = progress{}
@@ -294,7 +294,7 @@ func (m *model) decide(f *modelFlow, samples []sample, elapsed time.Duration) {
 		readyAt = f.queue[0].readyAt
 	}
 	f.progress.Waited = m.now - readyAt
-	f.progress.Overtakers, f.progress.HeavyTook = f.heavyEnds.after(stampOf(int64(readyAt))), f.heavyEnds.took
+	f.progress.Overtakers, f.progress.HeavyTook = f.heavyEnds.after(stampOf(int64(readyAt)))
 	o := observe(samples, f.progress, elapsed, m.cpus)
 	f.limiter = m.crowd.decide(f.limiter, o)
 	f.mostActive = max(f.mostActive, o.Runnable+o.Computing+o.Overdue)

@@ -168,6 +168,7 @@ func (s *Scheduler) detach(k *token, r *runner, why lossReason, dispose func(*to
 	d := &detachedTurn{runner: r, taken: true, created: now, began: now}
 	if why == turnLasts {
 		d.began -= longTurn + 1
+		d.history.awake = true
 	}
 	s.mu.Lock()
 	if !r.tok.CompareAndSwap(k, nil) {

@@ -222,6 +222,7 @@ func (s *Scheduler) requeue(t *Task, w *worker) {
 	if d := w.detached.Load(); d != nil {
 		t.readyAt = stampOf(w.last)
 		if s.divert(t, d.flow) {
+			w.requeued = t
 			return
 		}
 	}

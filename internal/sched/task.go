@@ -33,15 +33,6 @@ var lastKey atomic.Uint32
 // NewKey returns an unused key. It is never 0.
 func NewKey() Key { return Key(1 + lastKey.Add(1)%(maxKeys-1)) }
 
-// With returns the key of a part of the code that k stands for. Two names may get the same key.
-func (k Key) With(name string) Key {
-	hash := uint32(k)
-	for i := range len(name) {
-		hash = hash*31 + uint32(name[i])
-	}
-	return Key(1 + hash%(maxKeys-1))
-}
-
 // SetKey sets the key of a task's next turns. Only its turn may call it, or the caller that is about to make it ready.
 // It is not a method, because owners embed their task.
 func SetKey(t *Task, key Key) { t.flow = flowID(key)<<1 | t.flow&computedBit }

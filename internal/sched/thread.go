@@ -42,7 +42,7 @@ func DiscardLockedThread() bool {
 }
 
 // discardThread hands the thread to a goroutine that locks it and returns. A switch of coroutines does so without the
-// scheduler, which would run other goroutines on it. Only a preemption during that switch can foil it.
+// scheduler, which would run other goroutines on it. So would a preemption, which the pin prevents.
 func discardThread() {
 	waiting, locked := make(chan func(struct{}) bool), make(chan struct{})
 	go func() {
@@ -52,9 +52,11 @@ func discardThread() {
 		})
 		next()
 		runtime.LockOSThread()
+		goid.Unpin()
 		close(locked)
 	}()
 	yield := <-waiting
+	goid.Pin()
 	for goid.Locked() {
 		runtime.UnlockOSThread()
 	}

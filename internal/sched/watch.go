@@ -89,6 +89,7 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	for _, d := range w.turns {
 		if d.history.cpu >= computedAfter {
 			d.computed.Store(true)
+			d.active.Store(int64(d.history.active))
 		}
 		if d.history.blocked && !d.blocked.Load() {
 			d.blocked.Store(true)
@@ -118,23 +119,20 @@ func (w *flowWatcher) sample() []sample {
 		w.samples = append(w.samples, sample{state, begun, &d.history})
 	}
 	if !known {
-		guessStates(w.samples, activeGoroutines(), w.s.cpus())
+		active, threads := programLoad()
+		guessStates(w.samples, active, threads, w.s.cpus())
 	}
 	return w.samples
 }
 
-// activeGoroutines returns the number of other goroutines that run or are runnable.
-func activeGoroutines() int {
+// programLoad returns the number of other goroutines that run or are runnable, and that of all threads.
+func programLoad() (active, threads int) {
 	samples := []metrics.Sample{
 		{Name: "/sched/goroutines/runnable:goroutines"},
 		{Name: "/sched/goroutines/running:goroutines"},
+		{Name: "/sched/threads/total:threads"},
 	}
 	metrics.Read(samples)
-	active := -1
-	for _, sample := range samples {
-		if sample.Value.Kind() == metrics.KindUint64 {
-			active += int(sample.Value.Uint64())
-		}
-	}
-	return max(active, 0)
+	active = int(samples[0].Value.Uint64()+samples[1].Value.Uint64()) - 1
+	return max(active, 0), int(samples[2].Value.Uint64())
 }

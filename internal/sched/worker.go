@@ -44,6 +44,7 @@ type worker struct {
 	mark    int   // pops when all that was in the queue at markAt has been taken
 	markAt  int64
 
+	requeued   *Task // what its detached turn has queued again
 	extraUntil int64 // when it lets other goroutines run, if its flow is beyond its limit
 
 	_ apart
@@ -347,27 +348,38 @@ func (w *worker) takeNext() bool {
 	d := w.detached.Load()
 	f := d.flow
 	short := s.accountLocked(d) <= longTurn
-	if w.owesYieldLocked(f, short) {
-		// It keeps its place in the flow, but takes no task yet, which would have to wait with it.
-		workers := int64(len(f.turns))
+	yields, workers := w.owesYieldLocked(f, short), len(f.turns)
+	// Another task stays in the queue meanwhile, where any worker can take it. Its own task waits with it, as a
+	// goroutine would, and does not need a second worker.
+	if yields && f.queue.head != w.requeued {
 		s.mu.Unlock()
-		rested := s.refresh()
-		runtime.Gosched()
-		now := s.refresh()
-		w.extraUntil = now + max((now-rested)/workers, longTurn) // together they run as long as they have waited
+		w.yieldAmong(workers)
+		yields = false
 		s.mu.Lock()
 	}
+	w.requeued = nil
 	w.removeLocked()
 	// A short turn passes its place on, whatever the limit: a new worker might wait long for a CPU.
 	mayStart := short && f.queue.n > 0 || s.mayStartLocked(f)
-	taken := mayStart && !f.queue.head.plain && f.score.Load() > 0
-	if taken {
-		w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
-	} else {
+	if !mayStart || f.queue.head.plain || f.score.Load() == 0 {
 		s.live++
+		s.dispatchLocked(f)
+		return false
 	}
+	w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
 	s.dispatchLocked(f)
-	return taken
+	if yields {
+		w.yieldAmong(workers)
+	}
+	return true
+}
+
+// yieldAmong lets other goroutines run. Afterwards the flow's workers together may run as long as it has waited.
+func (w *worker) yieldAmong(workers int) {
+	began := w.s.refresh()
+	runtime.Gosched()
+	now := w.s.refresh()
+	w.extraUntil = now + max((now-began)/int64(workers), longTurn)
 }
 
 // owesYieldLocked reports whether the worker must let other goroutines run before its next turn of f. The last turn may
@@ -482,6 +494,10 @@ func (w *worker) find(c *Coro) *Task {
 	// A guest goes back to wait for more at once. A worker that has nothing to do must not keep its token in Go's queue.
 	if w.yield && w.guest == nil && (k.hasWork() || s.glen.Load() > 0) && w.last >= s.restAt.Load() {
 		w.rest()
+		if w.tok.Load() != k { // see replaceResting
+			c.why = whyNothing
+			return nil
+		}
 	}
 	w.begun = w.last
 	if k.flagged.Load() { // after the others have run: the monitor among them
