@@ -178,7 +178,9 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 					b.pos++
 					continue
 				}
-				p.setKey(e)
+				if !p.hasKey(e) {
+					p.setKey(e)
+				}
 				if total >= quantum || enough || c.Lost() || !c.Continues() {
 					p.settle(c, n)
 					return true
@@ -213,7 +215,7 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			n = 0
 		}
 		next := p.nextQueued()
-		if next != nil {
+		if next != nil && !p.hasKey(next) {
 			p.setKey(next)
 		}
 		switch {
@@ -320,7 +322,11 @@ var errThreadLocked = errors.New("banyan: a handler or constructor has returned 
 
 // checkThread stops a server whose code has left its thread locked. It may expect that thread in its next turn.
 func (p *Self) checkThread() {
-	if sched.DiscardLockedThread() && !p.stopped {
+	if !p.co.Load().Thread.Locked() {
+		return
+	}
+	sched.DiscardThread()
+	if !p.stopped {
 		p.stopped, p.stopWhy = true, errThreadLocked
 	}
 }

@@ -95,6 +95,11 @@ func (p *Self) schedule(e *envelope) (wake bool) {
 	return true
 }
 
+// hasKey is true in most cases in which setKey would change nothing, and is inlined.
+func (p *Self) hasKey(e *envelope) bool {
+	return e.rec != nil && !e.rec.wraps && sched.HasKey(&p.Task, e.rec.turnKey)
+}
+
 // setKey makes the process wait with those that handle a message like the one in e, which may be nil.
 func (p *Self) setKey(e *envelope) {
 	key := p.kind.otherKey

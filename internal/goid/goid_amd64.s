@@ -16,3 +16,9 @@ TEXT ·peek(SB), NOSPLIT, $0-16
 	MOVQ (CX), DX
 	MOVQ DX, ret+8(FP)
 	RET
+
+// func pointerTo(address uintptr) *uintptr
+TEXT ·pointerTo(SB), NOSPLIT, $0-16
+	MOVQ address+0(FP), CX
+	MOVQ CX, ret+8(FP)
+	RET

@@ -16,3 +16,9 @@ TEXT ·peek(SB), NOSPLIT, $0-16
 	MOVD (R1), R0
 	MOVD R0, ret+8(FP)
 	RET
+
+// func pointerTo(address uintptr) *uintptr
+TEXT ·pointerTo(SB), NOSPLIT, $0-16
+	MOVD address+0(FP), R0
+	MOVD R0, ret+8(FP)
+	RET

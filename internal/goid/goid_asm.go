@@ -12,3 +12,6 @@ const words = 44
 
 // peek reads a word of the runtime's record of a goroutine. The runtime neither moves nor frees these records.
 func peek(address uintptr) uintptr
+
+// pointerTo returns a pointer to a word of such a record.
+func pointerTo(address uintptr) *uintptr

@@ -15,13 +15,12 @@ var lockedAt uintptr
 // Prepare must be called before Locked and StateOf.
 var Prepare = sync.OnceFunc(func() { lockedAt = findLocked() })
 
-// Locked reports whether the current goroutine is locked to its thread, by runtime.LockOSThread or because C has
-// called it.
-func Locked() bool {
+// OwnThread returns the Thread of the current goroutine.
+func OwnThread() Thread {
 	if lockedAt == 0 {
-		return lockedInTrace()
+		return Thread{}
 	}
-	return word(lockedAt) != 0
+	return Thread{pointerTo(ID() + lockedAt)}
 }
 
 // word reads from the runtime's record of the current goroutine.

@@ -7,6 +7,5 @@ package goid
 // Prepare must be called before Locked and StateOf.
 func Prepare() {}
 
-// Locked reports whether the current goroutine is locked to its thread, by runtime.LockOSThread or because C has
-// called it.
-func Locked() bool { return lockedInTrace() }
+// OwnThread returns the Thread of the current goroutine.
+func OwnThread() Thread { return Thread{} }

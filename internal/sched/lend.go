@@ -345,7 +345,9 @@ func (c *Coro) gone(returned bool) {
 	if returned {
 		return
 	}
-	DiscardLockedThread()
+	if c.Thread.Locked() {
+		DiscardThread()
+	}
 	if g := c.w.guest; g == nil || !g.lends || !g.comesHome() {
 		return // a worker starts anew
 	}

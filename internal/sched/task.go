@@ -37,6 +37,9 @@ func NewKey() Key { return Key(1 + lastKey.Add(1)%(maxKeys-1)) }
 // It is not a method, because owners embed their task.
 func SetKey(t *Task, key Key) { t.flow = flowID(key)<<1 | t.flow&computedBit }
 
+// HasKey reports whether SetKey would change nothing.
+func HasKey(t *Task, key Key) bool { return t.flow>>1 == flowID(key) }
+
 // ended records how a turn went. It reports whether the turn lasted and did not follow a short one: a busy machine
 // stretches single turns.
 func (t *Task) ended(lasted, computed bool) (long bool) {

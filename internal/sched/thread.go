@@ -31,19 +31,12 @@ func (c *Coro) parkLocked(p Parker) {
 	w.s.AwaitResume()
 }
 
-// DiscardLockedThread reports whether the calling goroutine was locked to its thread. If so, it continues unlocked on
-// another, and the thread exits, as it does with a goroutine that returns: it may be in another namespace, for example.
-func DiscardLockedThread() bool {
-	if !goid.Locked() {
-		return false
-	}
-	discardThread()
-	return true
-}
-
-// discardThread hands the thread to a goroutine that locks it and returns. A switch of coroutines does so without the
-// scheduler, which would run other goroutines on it. So would a preemption, which the pin prevents.
-func discardThread() {
+// DiscardThread lets a locked goroutine continue unlocked on another thread. Its thread exits, as it does with a
+// goroutine that returns: it may be in another namespace, for example.
+//
+// It hands the thread to a goroutine that locks it and returns. The scheduler would run other goroutines on it in
+// between. A switch of coroutines avoids that, and the pin prevents a preemption.
+func DiscardThread() {
 	waiting, locked := make(chan func(struct{}) bool), make(chan struct{})
 	go func() {
 		next, _ := iter.Pull(func(yield func(struct{}) bool) {

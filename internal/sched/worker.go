@@ -89,9 +89,10 @@ const (
 // Coro is a coroutine on which turns run.
 type Coro struct {
 	_      apart
-	w      *worker // who runs it now; set by the worker before each switch
-	g      uintptr // its goroutine
-	task   *Task   // whose turn it runs; own goroutine only
+	w      *worker     // who runs it now; set by the worker before each switch
+	g      uintptr     // its goroutine
+	Thread goid.Thread // of that goroutine
+	task   *Task       // whose turn it runs; own goroutine only
 	why    int
 	ticked bool // this turn has lasted long; own goroutine only
 	commit Parker
@@ -125,7 +126,7 @@ func (c *Coro) Runs(t *Task) bool { return c.task == t }
 
 // Park suspends the turn that runs on c until its task is made ready, and lets the worker do other things. Only if Mine.
 func (c *Coro) Park(p Parker) {
-	if goid.Locked() {
+	if c.Thread.Locked() {
 		c.parkLocked(p)
 		return
 	}
@@ -441,7 +442,7 @@ func (w *worker) noteLoss() {
 
 // body is a coroutine's life: take a task, run its turn.
 func (c *Coro) body(yield func(struct{}) bool) {
-	c.g = goid.ID()
+	c.g, c.Thread = goid.ID(), goid.OwnThread()
 	c.yield = yield
 	returned := false
 	defer func() { c.gone(returned) }()
@@ -471,7 +472,9 @@ func (c *Coro) body(yield func(struct{}) bool) {
 		c.task = t
 		c.w.flow, c.w.g = t.flow, c.g
 		again := c.w.s.turn(t, c)
-		DiscardLockedThread()
+		if c.Thread.Locked() {
+			DiscardThread()
+		}
 		c.task = nil
 		if again {
 			c.w.s.requeue(t, c.w)
