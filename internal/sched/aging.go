@@ -8,7 +8,8 @@ import "time"
 // flow gets extra turns beyond its limit, by two rules:
 //
 //  1. Until the node is known to be crowded with heavy turns, a flow whose tasks wait is as free as goroutines are.
-//     The flows share the turns that are left until then.
+//     The flows share the turns that are left until then. That slows down the whole node. So a task whose last turn
+//     was heavy first waits as long as it would in Go's run queue, which often is long enough for the limit.
 //  2. On a crowded node, only overdue turns make way for others. So the wait grows linearly with the turns ahead that
 //     never return, until there are so many that more would cost the node its heartbeats.
 //
@@ -19,6 +20,9 @@ const (
 	timeSlice = 10 * time.Millisecond
 
 	overdueAfter = 500 * time.Millisecond
+
+	// leastShare leaves a flow some turns when heavy ones have taken nearly all: each waits long for a CPU then.
+	leastShare = 8
 )
 
 // tolerated returns the number of heavy turns up to which a node is not crowded. It is 64, plus a margin for cheap
@@ -79,20 +83,45 @@ func (c *crowd) decide(l limiter, o observation) limiter {
 	return l.next(o, *c)
 }
 
-// extra returns the turns that a flow may have beyond its limit. The sums must include o.
-func (c crowd) extra(o observation) int {
+// extra returns the turns that a flow may have beyond its limit. The sums must include its last observation.
+func (c crowd) extra(l limiter) int {
+	o := l.last
 	left := tolerated(o.CPUs) - c.heavy
 	switch {
 	case left < 0:
 		// A few always make way, or one flow could leave all others to be stopped by their first endless turns.
 		others := c.overdue - o.Overdue
 		return min(o.Overdue, max(mostOverdue(o.CPUs)-others, 2*o.CPUs))
+	case !o.aged() && l.computed:
+		return 0
 	case o.aged():
-		return o.Heavy + left/c.agedFlows
+		// The shares overlap, because most flows need little of theirs.
+		share := max(min(2*left/c.agedFlows, left), leastShare)
+		if l.computed {
+			return min(o.Heavy+share, l.dueTurns())
+		}
+		return o.Heavy + share
 	case o.stretched(): // its next task must not wait for the monitor, which its turns may delay
 		return o.Heavy + left/(c.agedFlows+c.stretchedFlows)
 	}
 	return 0
+}
+
+// dueTurns returns the extra turns with which those tasks can start that would have had a time slice by now, in Go's
+// run queue behind the turns that have overtaken them.
+func (l limiter) dueTurns() int {
+	o := l.last
+	active := o.Runnable + o.Computing + o.Overdue
+	var ahead time.Duration
+	if l.running > 0.75 { // otherwise the overtakers may only have seemed to compute
+		cost := l.cost() * 5 / 4 // so that an error of the samples starts none
+		ahead = time.Duration(o.Overtakers) * cost / time.Duration(o.CPUs)
+	}
+	if o.Waited <= ahead+timeSlice {
+		return 0
+	}
+	due := 1 + int(time.Duration(o.Queued)*(o.Waited-ahead)/o.Waited) // if they have arrived evenly
+	return max(o.Blocked+active+due-int(l.limit), 0)
 }
 
 // wasHeavy judges a turn that has finished by what the monitor has seen it do. Samples miss most turns of a few

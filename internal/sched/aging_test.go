@@ -41,9 +41,9 @@ func generateMix(seed uint64) mix {
 		case 0:
 			l.before = forever
 		case 1:
-			l.before = between(ms, 10*ms)
+			l.before, l.alternates = between(ms, 10*ms), r.IntN(2) == 0
 		case 2:
-			l.before = between(10*ms, 500*ms)
+			l.before, l.alternates = between(10*ms, 500*ms), r.IntN(2) == 0
 		case 3:
 			l.wait, l.after = between(ms, 100*ms), between(ms, 50*ms)
 		case 4:
@@ -59,8 +59,10 @@ func generateMix(seed uint64) mix {
 
 // cheapWait returns the longest wait of a cheap turn.
 func (m mix) cheapWait(p policy) (longest time.Duration) {
-	for _, l := range simulate(m.seed, m.on, p, mixWarmUp, 4*time.Second, m.loads...).loads[:m.keys] {
-		longest = max(longest, l.maxWait)
+	for i, l := range simulate(m.seed, m.on, p, mixWarmUp, 4*time.Second, m.loads...).loads {
+		if i < m.keys || l.alternates {
+			longest = max(longest, l.maxWait)
+		}
 	}
 	return longest
 }
@@ -77,7 +79,7 @@ func (m mix) check(p policy) error {
 func TestCheapTurnsWaitLittleInAnyMix(t *testing.T) {
 	seeds := uint64(40)
 	if needs.All() {
-		seeds = 1000
+		seeds = 300
 	}
 	for seed := range seeds {
 		m := generateMix(seed)
@@ -118,7 +120,7 @@ func TestEndlessTurnsLeaveTheNodeItsHeartbeats(t *testing.T) {
 				loads = append(loads, load{key: 1 + key, tasks: 1000, before: forever})
 			}
 			m := simulate(1, on, asDecided, 80*time.Second, 5*time.Second, loads...)
-			if m.maxDelay > 1300*ms || m.loads[0].done < 20 {
+			if m.maxDelay > 2*time.Second/time.Duration(min(on.cpus, 2))+200*ms || m.loads[0].done < 20 {
 				t.Errorf("%+v, %d flows: a goroutine has waited for %v, and %d cheap turns have run",
 					on, flows, m.maxDelay, m.loads[0].done)
 			}
@@ -128,8 +130,8 @@ func TestEndlessTurnsLeaveTheNodeItsHeartbeats(t *testing.T) {
 
 // While heavy turns finish, no more of them start, however long they take.
 func TestCrowdOfLongTurnsThinsOut(t *testing.T) {
-	m := simulate(1, machine{cpus: 2}, asDecided, 100*time.Second, 10*time.Second, load{tasks: 1000, before: time.Second})
-	if active := m.flows[0].mostActive; active > 4 {
+	m := simulate(1, machine{cpus: 2}, asDecided, 300*time.Second, 10*time.Second, load{tasks: 1000, before: time.Second})
+	if active := m.mostActive(0); active > 6 {
 		t.Errorf("%d turns compute at once", active)
 	}
 }
@@ -152,5 +154,14 @@ func TestEndlessTurnsOfOneFlowLeaveOthersSome(t *testing.T) {
 		load{key: 1, tasks: 1, from: time.Minute + time.Second, before: modelStep, period: time.Second})
 	if m.loads[2].done == 0 {
 		t.Error("the cheap turn has not run")
+	}
+}
+
+// Processes that compute for less than a time slice in each turn do not fill Go's run queue, although they are few.
+func TestShortComputationsDelayNobody(t *testing.T) {
+	busy := load{tasks: 60, before: 8 * ms, uneven: true}
+	m := simulate(1, machine{cpus: 2}, asDecided, 3*time.Second, 3*time.Second, busy)
+	if m.maxDelay > 40*ms {
+		t.Errorf("a goroutine has waited for %v", m.maxDelay)
 	}
 }

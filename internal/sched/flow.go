@@ -41,16 +41,16 @@ const freshPerToken = 8
 // flow is the tasks of one flowID. It is created when one of their turns lasts. Scheduler.mu guards its fields, except
 // where noted.
 type flow struct {
-	score atomic.Int64 // a time.Duration; written under Scheduler.mu
-	count atomic.Int32 // len(turns); likewise
+	score     atomic.Int64 // a time.Duration; written under Scheduler.mu
+	count     atomic.Int32 // len(turns); likewise
+	expensive atomic.Bool  // a turn costs more than longTurn; likewise
 
-	queue     list            // ready tasks
-	turns     []*detachedTurn // in progress
-	limit     int             // of len(turns), for new turns; at least 1
-	extra     int             // turns beyond limit, and beyond the bound on fresh turns: see aging.go
-	fresh     []*detachedTurn // the fresh turns, and some that no longer are
-	lasting   bool            // turns are heavy or have just blocked: the flow stays slow, or more of them could start on tokens
-	expensive bool            // a turn costs more than longTurn
+	queue   list            // ready tasks
+	turns   []*detachedTurn // in progress
+	limit   int             // of len(turns), for new turns; at least 1
+	extra   int             // turns beyond limit, and beyond the bound on fresh turns: see aging.go
+	fresh   []*detachedTurn // the fresh turns, and some that no longer are
+	lasting bool            // turns are heavy or have just blocked: the flow stays slow, or more of them could start on tokens
 
 	started, finished int // turns since the last observation
 	heavyEnds         heavyEnds
@@ -258,8 +258,12 @@ func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
 	if d == nil { // the monitor is detaching it right now
 		return t.ended(true, false)
 	}
-	lasted := s.refresh()-d.began > longTurn
-	return t.ended(lasted, lasted && d.computed.Load())
+	took := time.Duration(s.refresh() - d.began)
+	return t.ended(took > longTurn, d.wasHeavy(took))
+}
+
+func (d *detachedTurn) wasHeavy(took time.Duration) bool {
+	return wasHeavy(took, d.computed.Load(), d.blocked.Load(), d.flow.expensive.Load())
 }
 
 // finishLocked ends the detached turn of r, and returns its flow. The caller must dispatch that.
@@ -280,7 +284,7 @@ func (s *Scheduler) accountLocked(d *detachedTurn) (took time.Duration) {
 	} else {
 		f.addScoreLocked(-max(took, shortTurn))
 	}
-	if wasHeavy(took, d.computed.Load(), d.blocked.Load(), f.expensive) {
+	if d.wasHeavy(took) {
 		f.heavyEnds.add(stampOf(now), time.Duration(d.active.Load()), s.cpus())
 	}
 	return took
@@ -308,7 +312,7 @@ func (s *Scheduler) finish(r *runner) {
 
 // takeProgressLocked returns the progress of f since the last call.
 func (f *flow) takeProgressLocked(now stamp) progress {
-	p := progress{Started: f.started, Finished: f.finished}
+	p := progress{Started: f.started, Finished: f.finished, Queued: f.queue.n}
 	f.started, f.finished = 0, 0
 	readyAt := now
 	if first := f.queue.head; first != nil {

@@ -372,7 +372,7 @@ func TestCheapTurnsOfExpensiveFlowDoNotYield(t *testing.T) {
 		starters["task"](s, Key(slow.flow>>1), func() {
 			<-queued
 			s.mu.Lock()
-			f.expensive = true
+			f.expensive.Store(true)
 			f.score.Store(int64(maxScore))
 			s.mu.Unlock()
 			done.Add(1)

@@ -99,6 +99,7 @@ type observation struct {
 
 	Heavy        int           // turns that are heavy, including those that are overdue
 	Threads      int           // of the blocked turns, those that occupy a thread
+	Running      int           // turns that had a CPU
 	NewlyBlocked int           // turns that were not known to have blocked
 	CPU          time.Duration // used since the previous observation
 
@@ -108,7 +109,8 @@ type observation struct {
 // progress is what the scheduler knows about a flow without samples.
 type progress struct {
 	Started, Finished int           // turns since the previous observation
-	Waited            time.Duration // by the first task in the queue; 0 if there is none
+	Queued            int           // tasks that wait
+	Waited            time.Duration // by the first of them
 	Overtakers        int           // heavy turns that have finished while that task has waited
 	HeavyTook         time.Duration // for how long the last of them has needed a CPU
 }
@@ -162,6 +164,9 @@ func (o *observation) noteBlocked(h *history) {
 func (o *observation) addActive(turn sample) {
 	h := turn.history
 	computing := turn.state != goid.Runnable
+	if turn.state == goid.Running {
+		o.Running++
+	}
 	if computing && h.cpu < maxCost {
 		used := min(o.Elapsed, maxCost-h.cpu)
 		if turn.state == goid.Running {
@@ -206,6 +211,9 @@ type limiter struct {
 	settled time.Duration // the measured cost when a turn last finished: turns that are still blocked must not lower it
 	last    observation
 
+	computed bool    // the flow has computedBit
+	running  float64 // the recent part of the CPUs, other than the monitor's, that the flow has used
+
 	// Of the latest turns, at most costMemory: their number, how many of them have blocked, and their CPU time.
 	turns, blocking, cpu float64
 }
@@ -213,7 +221,7 @@ type limiter struct {
 // newLimiter returns the state of a new flow. computed says that its tasks have computed in their previous turns.
 func newLimiter(cpus int, computed bool) limiter {
 	if computed {
-		return limiter{limit: float64(cpus), assumed: maxCost}
+		return limiter{limit: float64(cpus), assumed: maxCost, computed: true}
 	}
 	return limiter{limit: float64(cpus), assumed: assumedCost}
 }
@@ -230,6 +238,7 @@ func (l limiter) measured() time.Duration { return time.Duration(l.cpu / max(l.t
 // learn returns the state with the estimates updated.
 func (l limiter) learn(o observation) limiter {
 	l.last = o
+	l.running += (float64(o.Running)/float64(max(o.CPUs-1, 1)) - l.running) / 16
 	l.turns += float64(o.Started)
 	l.blocking += float64(o.NewlyBlocked)
 	l.cpu += float64(o.CPU)

@@ -25,7 +25,7 @@ func TestObserve(t *testing.T) {
 		"still blocked":       {repeat(goid.Blocked, 2), observation{Blocked: 1}},
 		"in a system call":    {repeat(goid.OnThread, 2), observation{Blocked: 1, Threads: 1}},
 		"computes":            {repeat(goid.Preempted, 2), observation{Computing: 1, Heavy: 1, CPU: 10 * ms}},
-		"runs":                {repeat(goid.Running, 1), observation{Computing: 1, CPU: 20 * ms}},
+		"runs":                {repeat(goid.Running, 1), observation{Computing: 1, Running: 1, CPU: 20 * ms}},
 		"beyond maxCost":      {repeat(goid.Preempted, 3), observation{Computing: 1, Heavy: 1}},
 		"after a collection":  {append(repeat(goid.Preempted, 2), goid.Runnable), observation{Computing: 1, Heavy: 1}},
 		"computes and blocks": {append(repeat(goid.Preempted, 2), goid.Blocked), observation{Blocked: 1, Heavy: 1, NewlyBlocked: 1}},
@@ -172,7 +172,7 @@ func (s scenario) check(p policy) (faults []string) {
 			faults = append(faults, fmt.Sprintf("the busy flow did %d of %d possible turns", done, possible))
 		}
 	}
-	if active := got.flows[1].mostActive; s.busy.wait == 0 && active > 5*s.cpus {
+	if active := got.mostActive(1); s.busy.wait == 0 && active > 5*s.cpus {
 		faults = append(faults, fmt.Sprintf("%d turns computed at once", active))
 	}
 	return faults

@@ -25,6 +25,8 @@ type load struct {
 	before, wait, after time.Duration
 	period              time.Duration // between the starts of a task's turns; 0 for a closed loop
 	foreign             bool          // goroutines that the scheduler does not know
+	uneven              bool          // before varies by a tenth, so that the CPUs do not switch in step
+	alternates          bool          // every other turn is cheap
 	// While it waits, a turn of a disguised load has the state waitsAs.
 	disguised bool
 	waitsAs   goid.State
@@ -41,9 +43,8 @@ func unlimited(int, int, int) int { return 1 << 30 }
 // modelLoad is a load with its results since the warm-up.
 type modelLoad struct {
 	load
-	flow    *modelFlow
 	done    int
-	maxWait time.Duration // from ready to running
+	maxWait time.Duration // from ready to running; of the cheap turns, if it alternates
 }
 
 type modelFlow struct {
@@ -59,6 +60,8 @@ type modelFlow struct {
 
 type modelTurn struct {
 	load     *modelLoad
+	flow     *modelFlow
+	cheap    bool // see load.alternates
 	history  history
 	state    goid.State
 	readyAt  time.Duration
@@ -102,25 +105,29 @@ func simulate(seed uint64, on machine, p policy, warmUp, measured time.Duration,
 		timers:  map[time.Duration][]func(){},
 	}
 	for _, l := range loads {
-		for len(m.flows) <= l.key {
-			m.flows = append(m.flows, &modelFlow{limiter: newLimiter(on.cpus, false), limit: p(on.cpus, 0, on.cpus)})
+		for len(m.flows) <= 2*l.key+1 { // as with flowID
+			computed := len(m.flows)%2 == 1
+			m.flows = append(m.flows, &modelFlow{limiter: newLimiter(on.cpus, computed), limit: p(on.cpus, 0, on.cpus)})
 		}
-		ml := &modelLoad{load: l, flow: m.flows[l.key]}
-		ml.flow.foreign = l.foreign
+		m.flows[2*l.key].foreign = l.foreign
+		ml := &modelLoad{load: l}
 		m.loads = append(m.loads, ml)
 		for range l.tasks {
-			m.after(l.from+time.Duration(m.random.Int64N(int64(l.period)+1)), func() { m.ready(ml) })
+			m.after(l.from+time.Duration(m.random.Int64N(int64(l.period)+1)), func() { m.ready(ml, false, false) })
 		}
 	}
 	m.run(warmUp)
 	m.maxDelay = 0
 	for _, l := range m.loads {
-		l.done, l.maxWait, l.flow.mostActive = 0, 0, 0
+		l.done, l.maxWait = 0, 0
+	}
+	for _, f := range m.flows {
+		f.mostActive = 0
 	}
 	m.run(measured)
 	for _, f := range m.flows {
 		for _, turn := range f.queue {
-			turn.load.maxWait = max(turn.load.maxWait, m.now-turn.readyAt)
+			m.noteWait(turn)
 		}
 	}
 	return m
@@ -131,8 +138,30 @@ func (m *model) after(d time.Duration, f func()) {
 	m.timers[at] = append(m.timers[at], f)
 }
 
-func (m *model) ready(l *modelLoad) {
-	l.flow.queue = append(l.flow.queue, &modelTurn{load: l, readyAt: m.now, left: l.before})
+// ready queues a task of l. computed says that its last turn was heavy.
+func (m *model) ready(l *modelLoad, computed, cheap bool) {
+	turn := &modelTurn{load: l, flow: m.flows[2*l.key], cheap: cheap, readyAt: m.now, left: l.before}
+	if computed {
+		turn.flow = m.flows[2*l.key+1]
+	}
+	if l.uneven {
+		turn.left += time.Duration(m.random.Int64N(int64(l.before) / 10))
+	}
+	if cheap {
+		turn.left = modelStep
+	}
+	turn.flow.queue = append(turn.flow.queue, turn)
+}
+
+func (m *model) noteWait(turn *modelTurn) {
+	if turn.cheap || !turn.load.alternates {
+		turn.load.maxWait = max(turn.load.maxWait, m.now-turn.readyAt)
+	}
+}
+
+// mostActive returns the most turns with a key that were not blocked, or more.
+func (m *model) mostActive(key int) int {
+	return m.flows[2*key].mostActive + m.flows[2*key+1].mostActive
 }
 
 func (m *model) run(d time.Duration) {
@@ -212,7 +241,7 @@ func (m *model) schedule(cpu int) bool {
 func (m *model) runOn(cpu int, turn *modelTurn) {
 	if !turn.begun {
 		turn.begun, turn.began = true, m.now
-		turn.load.maxWait = max(turn.load.maxWait, m.now-turn.readyAt)
+		m.noteWait(turn)
 	}
 	turn.state = goid.Running
 	m.running[cpu] = turn
@@ -220,7 +249,7 @@ func (m *model) runOn(cpu int, turn *modelTurn) {
 
 // keepWorker lets the worker of a short turn run the next one of its flow, unless it would yield first.
 func (m *model) keepWorker(cpu int, last *modelTurn) {
-	f := last.load.flow
+	f := last.flow
 	if last.over && m.now-last.began <= longTurn && last.slice <= longTurn && len(f.queue) > 0 {
 		next := f.start()
 		next.slice = last.slice
@@ -230,7 +259,7 @@ func (m *model) keepWorker(cpu int, last *modelTurn) {
 
 // advance moves a turn that has finished a computation to its next phase.
 func (m *model) advance(turn *modelTurn) {
-	l, f := turn.load, turn.load.flow
+	l, f := turn.load, turn.flow
 	if !turn.waited && l.wait > 0 {
 		turn.waited = true
 		turn.state = goid.Blocked
@@ -246,10 +275,11 @@ func (m *model) advance(turn *modelTurn) {
 	f.progress.Finished++
 	l.done++
 	h, took := turn.history, m.now-turn.began
-	if wasHeavy(took, h.cpu >= computedAfter, h.blocked, f.limiter.expensive()) {
+	heavy := wasHeavy(took, h.cpu >= computedAfter, h.blocked, f.limiter.expensive())
+	if heavy {
 		f.heavyEnds.add(stampOf(int64(m.now)), h.active, m.cpus)
 	}
-	m.after(turn.readyAt+l.period-m.now, func() { m.ready(l) })
+	m.after(turn.readyAt+l.period-m.now, func() { m.ready(l, heavy, l.alternates && !turn.cheap) })
 }
 
 func (m *model) observe() {
@@ -284,7 +314,7 @@ func (m *model) observe() {
 		f.progress = progress{}
 	}
 	for _, f := range m.flows {
-		f.limit = m.policy(int(f.limiter.limit), m.crowd.extra(f.limiter.last), m.cpus)
+		f.limit = m.policy(int(f.limiter.limit), m.crowd.extra(f.limiter), m.cpus)
 	}
 }
 
@@ -293,7 +323,7 @@ func (m *model) decide(f *modelFlow, samples []sample, elapsed time.Duration) {
 	if len(f.queue) > 0 {
 		readyAt = f.queue[0].readyAt
 	}
-	f.progress.Waited = m.now - readyAt
+	f.progress.Queued, f.progress.Waited = len(f.queue), m.now-readyAt
 	f.progress.Overtakers, f.progress.HeavyTook = f.heavyEnds.after(stampOf(int64(readyAt)))
 	o := observe(samples, f.progress, elapsed, m.cpus)
 	f.limiter = m.crowd.decide(f.limiter, o)

@@ -64,7 +64,7 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 	}
 	for _, f := range w.inUse {
 		s.mu.Lock()
-		f.flow.extra = w.crowd.extra(f.flow.limiter.last)
+		f.flow.extra = w.crowd.extra(f.flow.limiter)
 		if s.mayStartLocked(f.flow) {
 			s.dispatchLocked(f.flow)
 		} else {
@@ -100,7 +100,7 @@ func (w *flowWatcher) update(f *flow, now int64) {
 
 	s.mu.Lock()
 	f.limit = int(f.limiter.limit)
-	f.expensive = f.limiter.expensive()
+	f.expensive.Store(f.limiter.expensive())
 	f.lasting = o.Heavy+o.waiters() > 0
 	f.addScoreLocked(time.Duration(o.waiters()) * seenScore)
 	if s.record != nil {

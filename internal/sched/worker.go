@@ -389,7 +389,7 @@ func (w *worker) owesYieldLocked(f *flow, short bool) bool {
 	switch {
 	case f.queue.n == 0, !short && len(f.turns) > f.limit+f.extra:
 		return false // it has no next turn
-	case f.expensive && !short: // one stall can make a cheap flow look expensive
+	case f.expensive.Load() && !short: // one stall can make a cheap flow look expensive
 		return true
 	}
 	// Extra workers would otherwise each use a whole time slice, however cheap their turns are.
