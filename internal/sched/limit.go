@@ -75,9 +75,7 @@ func guessStates(turns []sample, active, threads, cpus int) {
 		switch {
 		case turns[i].state != goid.Unknown:
 			continue
-		case guessed < min(active, cpus):
-			turns[i].state = goid.Running
-		case guessed < active && turns[i].history.awake:
+		case guessed < min(active, cpus), guessed < active && turns[i].history.awake:
 			turns[i].state = goid.Preempted
 		case guessed < active:
 			turns[i].state = goid.Runnable

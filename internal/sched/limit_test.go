@@ -108,7 +108,7 @@ func TestThreadsAreBounded(t *testing.T) {
 func TestGuessStates(t *testing.T) {
 	turns := []sample{{state: goid.Blocked}, {}, {history: &history{awake: true}}, {history: &history{}}, {}, {}}
 	guessStates(turns, 3, 1, 1)
-	all := []goid.State{goid.Blocked, goid.Running, goid.Preempted, goid.Runnable, goid.OnThread, goid.Blocked}
+	all := []goid.State{goid.Blocked, goid.Preempted, goid.Preempted, goid.Runnable, goid.OnThread, goid.Blocked}
 	for i, want := range all {
 		if turns[i].state != want {
 			t.Errorf("turn %d: state %d, want %d", i, turns[i].state, want)
