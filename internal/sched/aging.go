@@ -29,9 +29,9 @@ const (
 // turns that look heavy because Go has preempted them.
 func tolerated(cpus int) int { return 64 + 4*cpus }
 
-// mostOverdue returns the number of overdue turns that may make way. Each delays the reader of a connection by one or
-// two time slices on one CPU.
-func mostOverdue(cpus int) int { return tolerated(cpus) + 32*cpus }
+// mostOverdue returns the number of overdue turns that may make way. On a busy node Go preempts every 20 ms, so 36 for
+// each CPU delay the reader of a connection by 0.7 s. A probe of package cluster has three such delays and 2.4 s.
+func mostOverdue(cpus int) int { return max(tolerated(cpus), 36*cpus) }
 
 // overdueTime returns how long a turn must compute to be overdue. While heavy turns finish, the queue moves without
 // more of them.

@@ -100,11 +100,11 @@ func TestMixesFindTheLackOfAging(t *testing.T) {
 
 // Beyond 64 turns that never return, each further one adds the same time to the wait of a cheap turn.
 func TestWaitGrowsLinearlyInACrowd(t *testing.T) {
-	const cpus = 2
-	for _, endless := range []int{80, 100, 130} {
-		m := simulate(1, machine{cpus: cpus}, asDecided, 0, time.Minute,
+	const cpus = 8
+	for _, endless := range []int{120, 200, 280} {
+		m := simulate(1, machine{cpus: cpus}, asDecided, 0, 40*time.Second,
 			load{tasks: endless, before: forever}, load{tasks: 1, from: ms, before: modelStep, period: time.Second})
-		const each = 750 * ms // a turn waits for a CPU before the monitor can see it compute
+		const each = 150 * ms // a turn waits for a CPU before the monitor can see it compute
 		if wait := m.loads[1].maxWait; m.loads[1].done == 0 || wait > time.Duration(endless-64)*each {
 			t.Errorf("behind %d turns, a cheap one has waited for %v", endless, wait)
 		}
@@ -138,7 +138,7 @@ func TestCrowdOfLongTurnsThinsOut(t *testing.T) {
 
 // A turn that has computed briefly and then waited for long says nothing about how long others may compute.
 func TestLongWaitDoesNotSlowDownAging(t *testing.T) {
-	m := simulate(1, machine{cpus: 2}, asDecided, 0, 80*time.Second,
+	m := simulate(1, machine{cpus: 4}, asDecided, 0, 80*time.Second,
 		load{tasks: 1, before: 100 * ms, wait: 55 * time.Second},
 		load{tasks: 100, from: 50 * time.Second, before: forever},
 		load{tasks: 1, from: 51 * time.Second, before: modelStep, period: time.Second})

@@ -52,6 +52,9 @@ type flow struct {
 	fresh   []*detachedTurn // the fresh turns, and some that no longer are
 	lasting bool            // turns are heavy or have just blocked: the flow stays slow, or more of them could start on tokens
 
+	lastReadyAt stamp // of the task that has started last
+	shelf       shelf
+
 	started, finished int // turns since the last observation
 	heavyEnds         heavyEnds
 
@@ -199,7 +202,7 @@ func (s *Scheduler) dispatchLocked(f *flow) {
 		defer s.wakeForShared()
 	}
 	for s.mayStartLocked(f) {
-		t := f.queue.pop()
+		t := f.popLocked()
 		d := &detachedTurn{created: s.Now()}
 		d.starting.Store(true)
 		if t.plain {
@@ -221,8 +224,16 @@ func (s *Scheduler) dispatchLocked(f *flow) {
 	s.flowChanged()
 }
 
+// popLocked takes the task that starts next.
+func (f *flow) popLocked() *Task {
+	t := f.queue.pop()
+	f.lastReadyAt = t.readyAt
+	return t
+}
+
 // returnToTokensLocked moves the tasks of f to the front of the shared queue.
 func (s *Scheduler) returnToTokensLocked(f *flow) {
+	f.unshelveLocked()
 	s.shared.prepend(&f.queue)
 	s.glen.Store(int32(s.shared.n))
 }

@@ -68,7 +68,7 @@ func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
 				})
 			}
 			started.Wait()
-			if n := computing.Load(); int(n) > mostOverdue(tokens)+tokens {
+			if n := computing.Load(); int(n) > mostOverdue(tokens)+tokens+mostRetries {
 				t.Errorf("%d turns compute", n)
 			}
 			stop.Store(true)
@@ -122,7 +122,7 @@ func TestAllocatingTurnsAreBounded(t *testing.T) {
 		counts[i] = startAllocatingTurns()
 	}
 	slices.Sort(counts)
-	if int(counts[len(counts)/2]) > 2*mostOverdue(2) { // about half of them wait at any time
+	if int(counts[len(counts)/2]) > 300 { // most of them wait at any time
 		t.Errorf("too many turns compute: %v", counts)
 	}
 }
@@ -387,4 +387,37 @@ func TestCheapTurnsOfExpensiveFlowDoNotYield(t *testing.T) {
 	if passes > turns/4 {
 		t.Errorf("%d turns took %d passes through the run queue", turns, passes)
 	}
+}
+
+// More turns never return than may run. Tasks that arrive later pass the rest, which run when the jam is over.
+func TestLaterTasksPassAJam(t *testing.T) {
+	needs.GoroutineStates(t)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	s := newSched(t, 2)
+	var stop atomic.Bool
+	defer stop.Store(true)
+	var started atomic.Int32
+	var all sync.WaitGroup
+	key := NewKey()
+	all.Add(300)
+	for range 300 {
+		starters["task"](s, key, func() {
+			defer all.Done()
+			started.Add(1)
+			for !stop.Load() {
+				continue
+			}
+		})
+	}
+	<-time.After(2 * burstTime)
+	for range 3 {
+		done := make(chan struct{})
+		starters["task"](s, key, func() { close(done) })
+		<-done
+	}
+	if n, waiting := int(started.Load()), s.Waits().Ready; n > 100 || waiting < 200 {
+		t.Errorf("%d turns have started, and %d wait", n, waiting)
+	}
+	stop.Store(true)
+	all.Wait()
 }

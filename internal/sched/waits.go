@@ -51,6 +51,7 @@ func (s *Scheduler) Waits() Waits {
 	}
 	add(&s.shared)
 	for _, f := range s.flows {
+		add(&f.shelf.tasks)
 		add(&f.queue)
 	}
 	for _, k := range s.tokens() {
@@ -72,7 +73,7 @@ func (s *Scheduler) countWaits(elapsed time.Duration) {
 	defer s.mu.Unlock()
 	ready += s.shared.n
 	for _, f := range s.flows {
-		ready += f.queue.n
+		ready += f.shelf.tasks.n + f.queue.n
 	}
 	s.waited += time.Duration(ready) * elapsed
 }

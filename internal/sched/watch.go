@@ -65,6 +65,7 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 	for _, f := range w.inUse {
 		s.mu.Lock()
 		f.flow.extra = w.crowd.extra(f.flow.limiter)
+		f.flow.unjamLocked(w.crowd)
 		if s.mayStartLocked(f.flow) {
 			s.dispatchLocked(f.flow)
 		} else {

@@ -367,7 +367,7 @@ func (w *worker) takeNext() bool {
 		s.dispatchLocked(f)
 		return false
 	}
-	w.assignLocked(f.queue.pop(), f, &detachedTurn{created: s.Now()})
+	w.assignLocked(f.popLocked(), f, &detachedTurn{created: s.Now()})
 	s.dispatchLocked(f)
 	if yields {
 		w.yieldAmong(workers)
