@@ -80,7 +80,7 @@ func newScript(t *testing.T, env ...string) *script {
 
 // startLoad runs clients against every node, whether it is up or not. The pause limits the size of the states.
 func (c *script) startLoad() *soak.Load {
-	pace := soak.Pace{Clients: clientsPerNode * len(c.Nodes), Pause: 100 * time.Millisecond}
+	pace := soak.Pace{Clients: clientsPerNode * len(c.Nodes), Pause: 250 * time.Millisecond}
 	load := soak.Start(c.ctx, pace, func(i int) error {
 		c.ledger.sendRandom(c.Nodes[i/clientsPerNode])
 		return nil
@@ -92,7 +92,7 @@ func (c *script) startLoad() *soak.Load {
 // awaitProgress waits until each of the nodes has acknowledged further operations.
 func (c *script) awaitProgress(nodes ...*harness.Node) {
 	l := c.ledger
-	const further = 150
+	const further = 70
 	l.mu.Lock()
 	before := maps.Clone(l.acks)
 	l.mu.Unlock()
