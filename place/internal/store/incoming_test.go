@@ -5,6 +5,7 @@ package store
 import (
 	"errors"
 	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -112,4 +113,21 @@ func TestPostIsInTransitBeforeItHasAMark(t *testing.T) {
 			t.Errorf("got %v from a part of the backlog, want an error", labels)
 		}
 	})
+}
+
+// A transaction with the rows 2 and 4 commits during the first glance.
+func TestRowThatAGlanceHasMissedIsNotOvertaken(t *testing.T) {
+	rows := func(times ...int64) (page []db.Row[rowKey, []byte]) {
+		for _, at := range times {
+			page = append(page, db.Row[rowKey, []byte]{Key: rowKey{At: at}})
+		}
+		return page
+	}
+	sameKey := func(a, b db.Row[rowKey, []byte]) bool { return a.Key == b.Key }
+	if got := confirmedPrefix(rows(1, 3, 4), rows(1, 2, 3, 4)); !slices.EqualFunc(got, rows(1), sameKey) {
+		t.Errorf("the first move takes %v", got)
+	}
+	if got := confirmedPrefix(rows(2, 3, 4), rows(2, 3, 4, 5)); !slices.EqualFunc(got, rows(2, 3, 4), sameKey) {
+		t.Errorf("the next move takes %v", got)
+	}
 }
