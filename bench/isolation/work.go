@@ -126,10 +126,13 @@ func (w *world) compute(d time.Duration) {
 	}
 }
 
-//go:noinline
-func step() (x uint64) {
+// sink keeps the compiler from removing the work of step.
+var sink atomic.Uint64
+
+func step() {
+	var x uint64
 	for range 10_000 {
 		x = x*6364136223846793005 + 1
 	}
-	return x
+	sink.Store(x)
 }
