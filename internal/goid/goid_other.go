@@ -4,19 +4,12 @@
 
 package goid
 
-import (
-	"runtime"
-	"sync"
-)
-
-var headers = sync.Pool{New: func() any { return new([32]byte) }} //lint:any of sync.Pool
-
 // ID is the current goroutine's identity, never 0. Like an address, it is a multiple of 32.
 func ID() uintptr {
-	buf := headers.Get().(*[32]byte)
-	defer headers.Put(buf)
+	buf := traceHeaders.Get().(*traceHeader)
+	defer traceHeaders.Put(buf)
 	var id uintptr
-	for _, c := range buf[len("goroutine "):runtime.Stack(buf[:], false)] {
+	for _, c := range buf.read()[len("goroutine "):] {
 		if c < '0' || c > '9' {
 			break
 		}

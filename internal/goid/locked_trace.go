@@ -25,12 +25,20 @@ func (t Thread) Locked() bool {
 	return *t.lockedTo != 0
 }
 
-var traceHeaders = sync.Pool{New: func() any { return new([128]byte) }} //lint:any of sync.Pool
+// traceHeader has space for the start of a stack trace, such as "goroutine 7 [running, locked to thread]".
+type traceHeader [128]byte
+
+var traceHeaders = sync.Pool{New: func() any { return new(traceHeader) }} //lint:any of sync.Pool
+
+// read returns the header of the current goroutine, without the program's labels.
+func (h *traceHeader) read() []byte {
+	header, _, _ := bytes.Cut(h[:runtime.Stack(h[:], false)], []byte("]"))
+	return header
+}
 
 // lockedInTrace is Locked without internals of the runtime. It takes microseconds.
 func lockedInTrace() bool {
-	buf := traceHeaders.Get().(*[128]byte)
+	buf := traceHeaders.Get().(*traceHeader)
 	defer traceHeaders.Put(buf)
-	status, _, _ := bytes.Cut(buf[:runtime.Stack(buf[:], false)], []byte("]")) // the program's labels follow
-	return bytes.Contains(status, []byte("locked to thread"))
+	return bytes.Contains(buf.read(), []byte("locked to thread"))
 }

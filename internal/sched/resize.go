@@ -2,10 +2,7 @@
 
 package sched
 
-import (
-	"cmp"
-	"runtime"
-)
+import "runtime"
 
 // tokens returns all tokens, by id. A retired one is not idle, and has neither a holder nor work.
 func (s *Scheduler) tokens() []*token { return *s.idle.all.Load() }
@@ -16,7 +13,11 @@ func (s *Scheduler) cpus() int { return int(s.inUse.Load()) }
 // resize adds or retires tokens until there is one for each CPU. Go changes GOMAXPROCS with the limit of a container,
 // and notifies nobody. Only the monitor calls it, once it runs.
 func (s *Scheduler) resize() {
-	want := min(cmp.Or(s.fixedCPUs, runtime.GOMAXPROCS(0)), maxTokens)
+	want := s.fixedCPUs
+	if want == 0 {
+		want = runtime.GOMAXPROCS(0)
+	}
+	want = min(want, maxTokens)
 	for s.cpus() < want {
 		s.inUse.Add(1)
 		s.idle.push(s.unusedToken())

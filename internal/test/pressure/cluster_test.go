@@ -137,7 +137,12 @@ func (c *cluster) expectNotLogged(pattern string) {
 // expectIntact fails if a node has lost its lease or logged an error.
 func (c *cluster) expectIntact() {
 	c.t.Helper()
-	c.expectNotLogged("lease expired")
 	c.expectNotLogged("level=ERROR")
+	c.expectLeasesKept()
+}
+
+func (c *cluster) expectLeasesKept() {
+	c.t.Helper()
+	c.expectNotLogged("lease expired")
 	harness.Check(c.t, c.Crashed())
 }

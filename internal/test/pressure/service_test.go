@@ -29,6 +29,7 @@ func routes(s *service.Service) http.Handler {
 		fmt.Fprintf(w, "%x", sum)
 	})
 	mux.HandleFunc("POST /syncs/{delay}", setSyncDelay)
+	addRunawayRoutes(mux, s)
 	return mux
 }
 
@@ -36,5 +37,5 @@ func TestMain(m *testing.M) {
 	if os.Getenv(nodeVariable) == "" {
 		os.Exit(m.Run())
 	}
-	service.Main("pressure", workload.CounterKind, service.HTTP(routes))
+	service.Main("pressure", workload.CounterKind, chores, choreJobs, service.HTTP(routes))
 }
