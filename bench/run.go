@@ -11,7 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/bench/internal/tlsfile"
 )
+
+// envTLS names the TLS option file in a child that uses TLS.
+const envTLS = "BENCH_TLS"
 
 // world is what runs need besides their program.
 type world struct {
@@ -28,7 +33,7 @@ func (w *world) run(ctx context.Context, t *test, c contender) (map[string]float
 	defer cancel()
 	env := append(slices.Clone(w.env), envN+"="+strconv.Itoa(t.size(w.quick)), "BENCH_COOKIE="+w.cookie)
 	if t.tls {
-		options, err := writeTLSOptions(w.home)
+		options, err := tlsfile.Write(w.home)
 		if err != nil {
 			return nil, nil, err
 		}

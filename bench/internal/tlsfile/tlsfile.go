@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+// Package tlsfile gives the nodes of a benchmark their certificates.
+package tlsfile
 
 import (
 	"crypto/ecdsa"
@@ -16,12 +17,9 @@ import (
 	"time"
 )
 
-// envTLS names the TLS option file in a child that uses TLS.
-const envTLS = "BENCH_TLS"
-
-// writeTLSOptions creates an authority and a certificate for 127.0.0.1 in dir, and returns the path of an option file
-// that both Banyan and Erlang read.
-func writeTLSOptions(dir string) (string, error) {
+// Write creates an authority and a certificate for 127.0.0.1 in dir, and returns the path of an option file that both
+// Banyan and Erlang read.
+func Write(dir string) (string, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return "", err
