@@ -10,7 +10,6 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/clone"
 	"github.com/banyan-go/banyan/internal/effects"
 )
 
@@ -200,12 +199,12 @@ func (e *envelope) copyInfo(v any) error {
 	case err != nil:
 		return err
 	case !p.flat:
-		c, err := clone.Any(v)
+		c, size, err := p.plan.CopyAny(v)
 		if err != nil {
 			return cloneFailed(err)
 		}
 		e.setInfo(c)
-		e.size = uint32(min(anyPayload().plan.Size(unsafe.Pointer(&c)), 1<<31))
+		e.size = uint32(min(size, 1<<31))
 	case p.refers && !p.direct:
 		e.size = uint32(min(p.plan.Size(e.ptr), 1<<31))
 	default:

@@ -66,20 +66,20 @@ func (e *envelope) put(pl *payload, p parcel, o ownership) error {
 }
 
 func (e *envelope) putBox(pl *payload, source unsafe.Pointer, o ownership) error {
-	box := source
+	box, size := source, pl.size
 	if !pl.flat {
 		if o == borrowed {
 			box = pl.allocate()
 		}
-		if err := pl.plan.Copy(box, source); err != nil {
+		var err error
+		size, err = pl.plan.CopySized(box, source)
+		if err != nil {
 			return cloneFailed(err)
 		}
+	} else if pl.refers {
+		size = pl.plan.Size(box)
 	}
-	e.ptr = box
-	e.size = uint32(pl.size)
-	if pl.refers {
-		e.size = uint32(min(pl.plan.Size(box), 1<<31))
-	}
+	e.ptr, e.size = box, uint32(min(size, 1<<31))
 	return nil
 }
 

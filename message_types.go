@@ -4,7 +4,6 @@ package banyan
 
 import (
 	"cmp"
-	"encoding"
 	"errors"
 	"reflect"
 	"sync"
@@ -93,22 +92,12 @@ type payload struct {
 	typ    reflect.Type
 	plan   *clone.Plan
 	flat   bool // nothing mutable: travels as it is
-	plain  bool // no code of the user's copies or encodes it: who encodes it at once needs no copy
 	inline bool // no pointers and at most 16 bytes: rides inside the envelope
 	direct bool // in an interface the value is the data word itself, not behind it
 	refers bool // holds pointers (strings count): what it costs must be measured
 	size   int  // bytes of the value itself
 
 	zero, nilPointer any // of typ, and to typ; zero is nil for an interface type
-}
-
-// termMarshaler is etf.TermMarshaler.
-type termMarshaler interface{ MarshalTerm() (any, error) }
-
-// marshalers are the methods that package etf may call to encode a value.
-var marshalers = []reflect.Type{
-	reflect.TypeFor[termMarshaler](), reflect.TypeFor[encoding.TextMarshaler](),
-	reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[interface{ MarshalJSON() ([]byte, error) }](),
 }
 
 // payloadOf describes a type. With an error, the result still serves to pack a value and to name it.
@@ -128,7 +117,6 @@ func payloadOf(t reflect.Type) (payload, error) {
 	pl.refers = plan.Pointers()
 	pl.direct = pl.zero != nil && dataOf(pl.zero) == nil // the rule differs between versions of Go
 	pl.inline = pl.flat && !pl.refers && t.Size() <= unsafe.Sizeof(inlineWords{}) && t.Align() <= 8
-	pl.plain = !plan.MayHaveMethod(marshalers...)
 	return pl, nil
 }
 

@@ -6,15 +6,11 @@ package db
 
 import (
 	"bytes"
-	"encoding"
-	"encoding/gob"
-	"encoding/json"
 	"reflect"
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/rowcache"
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/clone"
 )
 
@@ -25,49 +21,12 @@ type valueCopier struct {
 	pointer reflect.Type // to a value. Handles of one table may differ in it
 }
 
-// decoders may build values whose pointers matter, such as those to interned constants.
-var decoders = []reflect.Type{
-	reflect.TypeFor[encoding.BinaryUnmarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
-	reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[gob.GobDecoder](), reflect.TypeFor[etf.TermUnmarshaler](),
-}
-
 func copierOf(value reflect.Type) valueCopier {
-	plan, err := clone.Of(value)
-	if err != nil {
-		return valueCopier{}
-	}
-	// This also finds interfaces and Clone methods. A shallow one would let a reader change the kept value.
-	if !plan.Flat() && plan.MayHaveMethod(decoders...) {
-		return valueCopier{}
-	}
-	if hasErrorPointer(value, map[reflect.Type]bool{}) {
+	plan := clone.OfDecoded(value)
+	if plan == nil {
 		return valueCopier{}
 	}
 	return valueCopier{plan, reflect.PointerTo(value)}
-}
-
-// hasErrorPointer reports whether a type has a pointer that implements error. Package clone shares such a pointer, to
-// keep its identity, but a reader may change what it points to.
-func hasErrorPointer(t reflect.Type, seen map[reflect.Type]bool) bool {
-	if seen[t] {
-		return false
-	}
-	seen[t] = true
-	switch t.Kind() {
-	case reflect.Pointer:
-		return t.Implements(reflect.TypeFor[error]()) || hasErrorPointer(t.Elem(), seen)
-	case reflect.Slice, reflect.Array:
-		return hasErrorPointer(t.Elem(), seen)
-	case reflect.Map:
-		return hasErrorPointer(t.Key(), seen) || hasErrorPointer(t.Elem(), seen)
-	case reflect.Struct:
-		for f := range t.Fields() {
-			if hasErrorPointer(f.Type, seen) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 func (c valueCopier) copy(to, from typedPointer) error {

@@ -44,15 +44,7 @@ func (i isolation[V]) in(v V) (V, error) {
 	return i.copied(v)
 }
 
-// copied is apart from in, where the address of v would cost flat values an allocation.
-func (i isolation[V]) copied(v V) (V, error) {
-	var c V
-	if err := i.plan.Copy(unsafe.Pointer(&c), unsafe.Pointer(&v)); err != nil {
-		var zero V
-		return zero, err
-	}
-	return c, nil
-}
+func (i isolation[V]) copied(v V) (V, error) { return clone.Value(i.plan, v) }
 
 // out copies what the table holds. It was copied before, so it can be copied again.
 func (i isolation[V]) out(v V) V {

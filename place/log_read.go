@@ -191,18 +191,19 @@ func (k *KeyLog[T]) Follow(ctx context.Context, key, cursor string) iter.Seq2[Lo
 	}
 }
 
-// sharedDecoder returns a function that decodes an entry once for all followers, unless they could modify the result.
+// sharedDecoder returns a function that decodes an entry once for all followers, and returns a copy.
 func (k *KeyLog[T]) sharedDecoder(ctx context.Context, r reader) func(*logs.Shared) (Logged[T], error) {
-	plan, err := clone.Of(k.l.entry)
-	immutable := err == nil && plan.Flat()
-	return func(e *logs.Shared) (Logged[T], error) {
-		if logged, shared := e.Decoded.Load().(Logged[T]); shared {
-			return logged, nil
-		}
-		logged, err := k.decode(ctx, r, e.LogEntry)
-		if err == nil && immutable {
+	plan := clone.OfDecoded(k.l.entry)
+	return func(e *logs.Shared) (logged Logged[T], err error) {
+		logged, shared := e.Decoded.Load().(Logged[T])
+		if !shared {
+			logged, err = k.decode(ctx, r, e.LogEntry)
+			if err != nil || plan == nil {
+				return logged, err
+			}
 			e.Decoded.Store(logged)
 		}
+		logged.Entry, err = clone.Value(plan, logged.Entry)
 		return logged, err
 	}
 }

@@ -24,6 +24,7 @@ type topic struct {
 
 type record struct {
 	payload     // nil data marks a gap: another node has dropped messages
+	readers int // the subscribers when it was published
 	unread  int // subscribers that have yet to read it; guarded by topic.mu
 	// decoded has a sharedMessage once a subscriber has decoded the payload for all.
 	decoded atomic.Value
@@ -36,7 +37,7 @@ type sharedMessage struct {
 func (t *topic) append(p payload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.log = append(t.log, &record{payload: p, unread: len(t.cursors)})
+	t.log = append(t.log, &record{payload: p, readers: len(t.cursors), unread: len(t.cursors)})
 	t.bytes += p.size()
 	t.trim()
 	t.wakeAll()

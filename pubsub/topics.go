@@ -105,13 +105,12 @@ type Subscription[T any] struct {
 func (s *Subscription[T]) All() iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		defer s.Close()
-		plan, err := clone.Of(reflect.TypeFor[T]())
-		immutable := err == nil && plan.Flat()
+		plan := clone.OfDecoded(reflect.TypeFor[T]())
 		for s.ctx.Err() == nil {
 			var msg T
 			r, err := s.cursor.read()
 			if r != nil {
-				msg, err = s.decode(r, immutable)
+				msg, err = s.decode(r, plan)
 			}
 			if err != nil {
 				s.Close()
@@ -125,18 +124,19 @@ func (s *Subscription[T]) All() iter.Seq2[T, error] {
 	}
 }
 
-// decode decodes a message once for all subscribers, if their copies share nothing that they could modify.
-func (s *Subscription[T]) decode(r *record, immutable bool) (T, error) {
-	if shared, ok := r.decoded.Load().(sharedMessage); ok {
-		if msg, ok := shared.message.(*T); ok { // a family may be declared with several types
-			return *msg, nil
+// decode decodes a message once for all subscribers, and returns a copy. Without a plan, each decodes it.
+func (s *Subscription[T]) decode(r *record, plan *clone.Plan) (T, error) {
+	shared, _ := r.decoded.Load().(sharedMessage)
+	original, ok := shared.message.(*T) // a family may be declared with several types
+	if !ok {
+		msg, err := decode[T](s.cursor.broker.node, r.payload)
+		if err != nil || plan == nil || r.readers == 1 {
+			return msg, err
 		}
+		original = new(msg)
+		r.decoded.Store(sharedMessage{original})
 	}
-	msg, err := decode[T](s.cursor.broker.node, r.payload)
-	if err == nil && immutable {
-		r.decoded.Store(sharedMessage{new(msg)})
-	}
-	return msg, err
+	return clone.Value(plan, *original)
 }
 
 // Close unsubscribes and discards the buffered messages. It does not block, and may be called from any goroutine, more

@@ -109,7 +109,7 @@ func (b *builder) structural(p *Plan) (err error) {
 		p.elem, err = b.plan(t.Elem())
 		err = under(err, "[]", nil)
 	case reflect.Interface:
-		p.class = iface
+		p.class, p.methods = iface, t.NumMethod()
 	case reflect.Array:
 		p.class = array
 		if t.Len() == 0 { // also [0]func(), by which a struct says that it must not be compared
@@ -183,7 +183,13 @@ func (p *Plan) visit(q *Plan, below map[*Plan]bool) bool {
 // link chooses the functions of p once everything is known of its children.
 func (p *Plan) link() {
 	p.runs = layout(p.typ)
-	p.addSized(p, 0)
+	p.linkMethods()
+	for _, f := range p.fields {
+		p.sized.add(f)
+		if f.plan.flat {
+			p.sizedFlat.add(f)
+		}
+	}
 	switch {
 	case p.flat:
 		p.copy = p.shallow()
@@ -209,7 +215,7 @@ func (p *Plan) link() {
 		p.copy, p.extra = p.copyArray, p.extraArray
 	case structure:
 		p.steps = p.structSteps()
-		p.copy, p.extra = p.copyStruct, p.extraStruct
+		p.copy, p.extra = p.copyStruct, p.sized.extra
 	}
 }
 

@@ -434,7 +434,12 @@ func TestSize(t *testing.T) {
 			t.Errorf("%s: %d, want %d", name, got, want)
 		}
 	}
-	size := func(p *Plan, v unsafe.Pointer) int { return p.Size(v) }
+	size := func(p *Plan, v unsafe.Pointer) int {
+		t.Helper()
+		measured, _ := p.CopySized(p.alloc(nil), v)
+		check("CopySized of "+p.typ.String(), measured, p.Size(v))
+		return p.Size(v)
+	}
 	i, s, pt := 1, "hello", point{1, 2, "four"}
 	check("int", size(of[int](), unsafe.Pointer(&i)), 8)
 	check("string", size(of[string](), unsafe.Pointer(&s)), 16+5)
@@ -631,14 +636,63 @@ type snapshot struct{ N []int }
 
 func (s snapshot) Clone() snapshot { return s }
 
-func TestMayHaveMethod(t *testing.T) {
+type spelled struct{ N []int }
+
+func (*spelled) MarshalText() ([]byte, error) { return nil, nil }
+func (*spelled) UnmarshalText([]byte) error   { return nil }
+
+func TestMethodsPreventShortcuts(t *testing.T) {
 	type tree struct{ Below []*tree }
+	type open struct{ V any }
 	for _, c := range []struct {
-		value any
-		want  bool
-	}{{0, false}, {[]byte{}, false}, {tree{}, false}, {snapshot{}, true}, {map[int][]snapshot{}, true}, {struct{ V any }{}, true}} {
-		if p, err := Of(reflect.TypeOf(c.value)); err != nil || p.MayHaveMethod() != c.want {
-			t.Errorf("%T: want %v; %v", c.value, c.want, err)
+		value             any
+		runsCode, decoded bool
+	}{
+		{0, false, true},
+		{[]byte{}, false, true},
+		{tree{}, false, true},
+		{snapshot{}, true, false},
+		{map[int][]snapshot{}, true, false},
+		{[]spelled{}, true, false},
+		{open{[]any{1, map[string]any{"a": []int{1}}}}, false, false},
+		{open{[]any{1, map[string]any{"a": snapshot{}}}}, true, false},
+		{open{map[int]any{1: open{&spelled{}}}}, true, false},
+		{open{make(chan int)}, true, false}, // only the copy reports it
+	} {
+		typ := reflect.TypeOf(c.value)
+		p, err := Of(typ)
+		if err != nil {
+			t.Fatal(err)
+		}
+		box := reflect.New(typ)
+		box.Elem().Set(reflect.ValueOf(c.value))
+		if got := p.RunsCode(box.UnsafePointer()); got != c.runsCode {
+			t.Errorf("RunsCode(%#v) = %v", c.value, got)
+		}
+		if got := OfDecoded(typ) != nil; got != c.decoded {
+			t.Errorf("OfDecoded(%T) has a plan: %v", c.value, got)
+		}
+	}
+}
+
+// Beyond fewPlaces, an index finds what was seen.
+func TestShapeOfManyObjects(t *testing.T) {
+	for _, n := range []int{fewPlaces - 2, fewPlaces, 100, 2 * keptPlaces} {
+		list := make([]any, 2*n)
+		for i := range n {
+			object := map[string]any{"i": i, "list": list}
+			list[i], list[n+i] = object, object
+		}
+		copied := must(list)
+		for i := range n {
+			object := copied[i].(map[string]any)
+			object["i"] = -1
+			if copied[n+i].(map[string]any)["i"] != -1 || &object["list"].([]any)[0] != &copied[0] {
+				t.Fatalf("%d objects: the copy of object %d has another shape", n, i)
+			}
+			if list[i].(map[string]any)["i"] != i {
+				t.Fatalf("%d objects: object %d is shared with the original", n, i)
+			}
 		}
 	}
 }

@@ -8,7 +8,10 @@ import (
 )
 
 // alloc makes a zero value of the plan's type.
-func (p *Plan) alloc() unsafe.Pointer { return reflect.New(p.typ).UnsafePointer() }
+func (p *Plan) alloc(w *walk) unsafe.Pointer {
+	w.count(int(p.size))
+	return reflect.New(p.typ).UnsafePointer()
+}
 
 func (p *Plan) copyPointer(w *walk, dst, src unsafe.Pointer) error {
 	from := *(*unsafe.Pointer)(src)
@@ -17,7 +20,7 @@ func (p *Plan) copyPointer(w *walk, dst, src unsafe.Pointer) error {
 		return nil
 	}
 	if !p.track {
-		to := p.elem.alloc()
+		to := p.elem.alloc(w)
 		*(*unsafe.Pointer)(dst) = to
 		return p.elem.copy(w, to, from)
 	}
@@ -29,7 +32,7 @@ func (p *Plan) copyPointer(w *walk, dst, src unsafe.Pointer) error {
 	if !w.enter() {
 		return ErrTooDeep
 	}
-	to := p.elem.alloc()
+	to := p.elem.alloc(w)
 	*(*unsafe.Pointer)(dst) = to
 	w.note(at, to)
 	err := p.elem.copy(w, to, from)
@@ -38,6 +41,9 @@ func (p *Plan) copyPointer(w *walk, dst, src unsafe.Pointer) error {
 }
 
 func (p *Plan) copyStruct(w *walk, dst, src unsafe.Pointer) error {
+	if w.measuring() {
+		w.size += p.sizedFlat.extra(nil, src)
+	}
 	for i := range p.steps {
 		s := &p.steps[i]
 		if s.plan == nil {

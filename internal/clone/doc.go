@@ -43,5 +43,5 @@
 // Of is one lookup in a concurrent map once the type is known. A copy allocates what the copy consists of and nothing
 // else: a slice of numbers is one allocation and one memmove. Maps other than those from strings or 64-bit integers to
 // simple values go through package reflect, and so do calls of Clone. Types that can reach
-// themselves pay for remembering what was seen: a scan of up to eight pointers, then a map.
+// themselves pay for remembering what was seen: a scan of up to eight pointers, then a hash table.
 package clone

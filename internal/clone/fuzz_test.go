@@ -190,6 +190,11 @@ func FuzzCopy(f *testing.F) {
 		if a, b := p.Size(unsafe.Pointer(&src)), p.Size(unsafe.Pointer(&dst)); a != b || a < int(unsafe.Sizeof(src)) {
 			t.Fatal("size", a, b)
 		}
+		var again node
+		size, err := p.CopySized(unsafe.Pointer(&again), unsafe.Pointer(&src))
+		if want := p.Size(unsafe.Pointer(&src)); err != nil || size != want {
+			t.Fatal("CopySized", size, want, err)
+		}
 		scribble(reflect.ValueOf(&dst), make(map[unsafe.Pointer]bool))
 		if !reflect.DeepEqual(src, witness) {
 			t.Fatal("the original changed")

@@ -17,7 +17,7 @@ type words struct {
 // dynamic returns the plan of what the interface at src holds, nil for nil.
 func (p *Plan) dynamic(src unsafe.Pointer) (*Plan, error) {
 	var t reflect.Type
-	if p.typ.NumMethod() == 0 {
+	if p.methods == 0 {
 		t = reflect.TypeOf(*(*any)(src))
 	} else if v := reflect.NewAt(p.typ, src).Elem(); !v.IsNil() {
 		t = v.Elem().Type()
@@ -53,6 +53,10 @@ func (p *Plan) copyBox(w *walk, dst, src unsafe.Pointer) error {
 	from, to := *(*words)(src), (*words)(dst) // by value: dst may be src
 	if p.flat {
 		*to = from
+		if !p.direct {
+			w.count(int(p.size))
+			w.countBelow(p, from.data)
+		}
 		return nil
 	}
 	if p.direct {
@@ -64,7 +68,7 @@ func (p *Plan) copyBox(w *walk, dst, src unsafe.Pointer) error {
 		return nil
 	}
 	if !p.walks {
-		box := p.alloc()
+		box := p.alloc(w)
 		*to = words{from.what, box}
 		return p.copy(w, box, from.data)
 	}
@@ -76,7 +80,7 @@ func (p *Plan) copyBox(w *walk, dst, src unsafe.Pointer) error {
 	if !w.enter() {
 		return ErrTooDeep
 	}
-	box := p.alloc()
+	box := p.alloc(w)
 	*to = words{from.what, box}
 	w.note(at, box)
 	err := p.copy(w, box, from.data)

@@ -121,8 +121,9 @@ func (p *Plan) shallow() func(*walk, unsafe.Pointer, unsafe.Pointer) error {
 	case len(p.runs) == 0:
 		return func(*walk, unsafe.Pointer, unsafe.Pointer) error { return nil }
 	case p.typ.Kind() == reflect.String:
-		return func(_ *walk, dst, src unsafe.Pointer) error {
+		return func(w *walk, dst, src unsafe.Pointer) error {
 			*(*string)(dst) = *(*string)(src)
+			w.count(len(*(*string)(src)))
 			return nil
 		}
 	case len(p.runs) == 1 && p.runs[0].n > 0:
@@ -131,7 +132,8 @@ func (p *Plan) shallow() func(*walk, unsafe.Pointer, unsafe.Pointer) error {
 			return nil
 		}
 	}
-	return func(_ *walk, dst, src unsafe.Pointer) error {
+	return func(w *walk, dst, src unsafe.Pointer) error {
+		w.countBelow(p, src)
 		for i := range p.runs {
 			p.runs[i].assign(dst, src)
 		}

@@ -45,6 +45,9 @@ func fastMap[K comparable](p *Plan) *mapOps {
 	case reflect.Pointer, reflect.Map:
 		return opsOf[K, unsafe.Pointer]()
 	case reflect.Interface:
+		if p.elem.class == iface && v.NumMethod() == 0 {
+			return &mapOps{fillAny[K], eachAny[K]}
+		}
 		return opsOf[K, any]()
 	case reflect.Slice:
 		return opsOf[K, []byte]()
@@ -65,6 +68,7 @@ func (p *Plan) copyMap(w *walk, dst, src unsafe.Pointer) error {
 		return nil
 	}
 	if !p.track {
+		w.count(p.mapSize(src))
 		return p.maps.fill(p, w, dst, src)
 	}
 	if made, ok := w.find(place{from, 0, p}); ok {
@@ -74,6 +78,7 @@ func (p *Plan) copyMap(w *walk, dst, src unsafe.Pointer) error {
 	if !w.enter() {
 		return ErrTooDeep
 	}
+	w.count(p.mapSize(src))
 	err := p.maps.fill(p, w, dst, src)
 	w.leave()
 	return err
@@ -89,6 +94,9 @@ func (p *Plan) noteMap(w *walk, old, dst unsafe.Pointer) {
 func fill[K comparable, V any](p *Plan, w *walk, dst, src unsafe.Pointer) error {
 	from := *(*map[K]V)(src)
 	if p.elem.flat {
+		if w.measuring() && (p.key.extra != nil || p.elem.extra != nil) {
+			w.size += each[K, V](p, nil, src)
+		}
 		*(*map[K]V)(dst) = maps.Clone(from)
 		return nil
 	}
@@ -97,6 +105,7 @@ func fill[K comparable, V any](p *Plan, w *walk, dst, src unsafe.Pointer) error 
 	p.noteMap(w, *(*unsafe.Pointer)(unsafe.Pointer(&from)), dst)
 	var pair struct{ old, made V } // one allocation, because their addresses escape
 	for k, v := range from {
+		w.count(keyBytes(p, k))
 		pair.old = v
 		if err := p.elem.copy(w, unsafe.Pointer(&pair.made), unsafe.Pointer(&pair.old)); err != nil {
 			return under(err, "[]", nil)
@@ -106,20 +115,87 @@ func fill[K comparable, V any](p *Plan, w *walk, dst, src unsafe.Pointer) error 
 	return nil
 }
 
+// keyBytes returns what a key refers to. It is a string or an integer.
+func keyBytes[K comparable](p *Plan, k K) int {
+	if p.key.extra == nil {
+		return 0
+	}
+	return len(*(*string)(unsafe.Pointer(&k)))
+}
+
 func each[K comparable, V any](p *Plan, w *walk, src unsafe.Pointer) (n int) {
-	var pair struct {
-		k K
-		v V
+	isString := p.elem.class == flat && p.elem.extra != nil
+	var value *V // on the heap, because extra takes its address
+	if p.elem.extra != nil && !isString {
+		value = new(V)
 	}
 	for k, v := range *(*map[K]V)(src) {
-		if p.key.extra != nil {
-			pair.k = k
-			n += p.key.extra(w, unsafe.Pointer(&pair.k))
+		n += keyBytes(p, k)
+		if isString {
+			n += len(*(*string)(unsafe.Pointer(&v)))
+		} else if value != nil {
+			*value = v
+			n += p.elem.extra(w, unsafe.Pointer(value))
 		}
-		if p.elem.extra != nil {
-			pair.v = v
-			n += p.elem.extra(w, unsafe.Pointer(&pair.v))
+	}
+	return n
+}
+
+// scalarSize returns the memory behind the most common flat values in an interface, which need no plan.
+func scalarSize(v any) (size int, ok bool) {
+	switch v := v.(type) {
+	case nil:
+		return 0, true
+	case string:
+		return int(unsafe.Sizeof(v)) + len(v), true
+	case float64, int64:
+		return 8, true
+	case int:
+		return int(unsafe.Sizeof(v)), true
+	case bool:
+		return 1, true
+	}
+	return 0, false
+}
+
+// fillAny is for maps as encoding/json decodes them, in which most values are flat. It clones the map as a whole, and
+// replaces the other values.
+func fillAny[K comparable](p *Plan, w *walk, dst, src unsafe.Pointer) error {
+	old, from := *(*unsafe.Pointer)(src), *(*map[K]any)(src)
+	to := maps.Clone(from)
+	*(*map[K]any)(dst) = to
+	p.noteMap(w, old, dst)
+	var value *any // on the heap, because copy takes its address
+	for k, v := range from {
+		size, ok := scalarSize(v)
+		w.size += keyBytes(p, k) + size
+		if ok {
+			continue
 		}
+		if value == nil {
+			value = new(any)
+		}
+		*value = v
+		if err := p.elem.copy(w, unsafe.Pointer(value), unsafe.Pointer(value)); err != nil {
+			return under(err, "[]", nil)
+		}
+		to[k] = *value
+	}
+	return nil
+}
+
+func eachAny[K comparable](p *Plan, w *walk, src unsafe.Pointer) (n int) {
+	var value *any // as in fillAny
+	for k, v := range *(*map[K]any)(src) {
+		size, ok := scalarSize(v)
+		if !ok {
+			if value == nil {
+				value = new(any)
+			}
+			*value = v
+			size = p.elem.extra(w, unsafe.Pointer(value))
+		}
+		n += keyBytes(p, k) + size
 	}
 	return n
 }
@@ -131,20 +207,28 @@ func fillReflect(p *Plan, w *walk, dst, src unsafe.Pointer) error {
 	to := reflect.MakeMapWithSize(p.typ, from.Len())
 	reflect.NewAt(p.typ, dst).Elem().Set(to)
 	p.noteMap(w, at, dst)
-	oldKey, key := reflect.New(p.key.typ), reflect.New(p.key.typ)
-	oldElem, elem := reflect.New(p.elem.typ), reflect.New(p.elem.typ)
+	key, elem := reflect.New(p.key.typ), reflect.New(p.elem.typ)
 	for it := from.MapRange(); it.Next(); {
-		oldKey.Elem().SetIterKey(it)
-		oldElem.Elem().SetIterValue(it)
-		if err := p.key.copy(w, key.UnsafePointer(), oldKey.UnsafePointer()); err != nil {
+		key.Elem().SetIterKey(it)
+		elem.Elem().SetIterValue(it)
+		if err := p.key.replace(w, key.UnsafePointer()); err != nil {
 			return under(err, "[key]", nil)
 		}
-		if err := p.elem.copy(w, elem.UnsafePointer(), oldElem.UnsafePointer()); err != nil {
+		if err := p.elem.replace(w, elem.UnsafePointer()); err != nil {
 			return under(err, "[]", nil)
 		}
 		to.SetMapIndex(key.Elem(), elem.Elem())
 	}
 	return nil
+}
+
+// replace copies a value in place.
+func (p *Plan) replace(w *walk, value unsafe.Pointer) error {
+	if p.flat {
+		w.countBelow(p, value)
+		return nil
+	}
+	return p.copy(w, value, value)
 }
 
 func eachReflect(p *Plan, w *walk, src unsafe.Pointer) (n int) {

@@ -10,7 +10,8 @@ import (
 )
 
 // copyProtobuf copies a generated message as proto.Clone does. Its fields include locks and caches.
-func (p *Plan) copyProtobuf(_ *walk, dst, src unsafe.Pointer) error {
+func (p *Plan) copyProtobuf(w *walk, dst, src unsafe.Pointer) error {
+	w.countBelow(p, src)
 	copied, err := protomsg.Clone(reflect.NewAt(p.typ, src))
 	if err == nil {
 		reflect.NewAt(p.typ, dst).Elem().Set(copied.Elem())

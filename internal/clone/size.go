@@ -15,7 +15,7 @@ func (p *Plan) flatExtra() func(*walk, unsafe.Pointer) int {
 	switch p.class {
 	case structure:
 		if holdsStrings(p) {
-			return p.extraStruct
+			return p.sized.extra
 		}
 	case array:
 		if holdsStrings(p) {
@@ -45,28 +45,33 @@ func holdsStrings(p *Plan) bool {
 	return p.typ.Kind() == reflect.String
 }
 
-// addSized lists the parts of a struct at an offset that may refer to more memory. Nested structs are flattened, so
-// that measuring a message takes one loop and no call for each string.
-func (p *Plan) addSized(nested *Plan, offset uintptr) {
-	for _, f := range nested.fields {
-		f.off += offset
-		switch q := f.plan; {
-		case q.class == structure:
-			p.addSized(q, f.off)
-		case q.class == flat && q.typ.Kind() == reflect.String:
-			p.stringOffsets = append(p.stringOffsets, f.off)
-		case !q.flat || holdsStrings(q):
-			p.sizedFields = append(p.sizedFields, f)
+// sizedParts lists the parts of a struct that may refer to more memory. Nested structs are flattened, so that measuring
+// a message takes one loop and no call for each string.
+type sizedParts struct {
+	stringOffsets []uintptr
+	fields        []field
+}
+
+func (s *sizedParts) add(f field) {
+	switch q := f.plan; {
+	case q.class == structure:
+		for _, nested := range q.fields {
+			nested.off += f.off
+			s.add(nested)
 		}
+	case q.class == flat && q.typ.Kind() == reflect.String:
+		s.stringOffsets = append(s.stringOffsets, f.off)
+	case !q.flat || holdsStrings(q):
+		s.fields = append(s.fields, f)
 	}
 }
 
-func (p *Plan) extraStruct(w *walk, src unsafe.Pointer) (n int) {
-	for _, offset := range p.stringOffsets {
+func (s *sizedParts) extra(w *walk, src unsafe.Pointer) (n int) {
+	for _, offset := range s.stringOffsets {
 		n += len(*(*string)(unsafe.Add(src, offset)))
 	}
-	for i := range p.sizedFields {
-		if f := &p.sizedFields[i]; f.plan.extra != nil {
+	for i := range s.fields {
+		if f := &s.fields[i]; f.plan.extra != nil {
 			n += f.plan.extra(w, unsafe.Add(src, f.off))
 		}
 	}
@@ -80,6 +85,14 @@ func (p *Plan) extraArray(w *walk, src unsafe.Pointer) int {
 func (p *Plan) extraElems(w *walk, src unsafe.Pointer, n int) (sum int) {
 	if p.elem.extra == nil {
 		return 0
+	}
+	if parts := &p.elem.sized; p.elem.class == structure && len(parts.fields) == 0 {
+		for _, offset := range parts.stringOffsets {
+			for i := range n {
+				sum += len(*(*string)(unsafe.Add(src, uintptr(i)*p.elem.size+offset)))
+			}
+		}
+		return sum
 	}
 	for i := range n {
 		sum += p.elem.extra(w, unsafe.Add(src, uintptr(i)*p.elem.size))
@@ -136,6 +149,11 @@ func (p *Plan) extraSlice(w *walk, src unsafe.Pointer) int {
 	return n
 }
 
+// mapSize is the memory of a map without what its keys and values refer to. All maps keep their length in one place.
+func (p *Plan) mapSize(at unsafe.Pointer) int {
+	return mapOverhead + len(*(*map[int]int)(at))*int(p.key.size+p.elem.size+1)
+}
+
 func (p *Plan) extraMap(w *walk, src unsafe.Pointer) int {
 	at := *(*unsafe.Pointer)(src)
 	if at == nil {
@@ -145,7 +163,7 @@ func (p *Plan) extraMap(w *walk, src unsafe.Pointer) int {
 	if !counts {
 		return 0
 	}
-	n := mapOverhead + reflect.NewAt(p.typ, src).Elem().Len()*int(p.key.size+p.elem.size+1)
+	n := p.mapSize(src)
 	if p.key.extra != nil || p.elem.extra != nil {
 		n += p.maps.each(p, w, src)
 	}
@@ -157,15 +175,20 @@ func (p *Plan) extraMap(w *walk, src unsafe.Pointer) int {
 
 func (p *Plan) extraInterface(w *walk, src unsafe.Pointer) int {
 	q, err := p.dynamic(src)
-	if err != nil || q == nil {
-		return 0 // Copy is where a refusal is told
+	if err != nil { // Copy is where a refusal is told
+		w.metCode = true
+		return 0
 	}
+	if q == nil {
+		return 0
+	}
+	w.metCode = w.metCode || q.runsCode
 	data := (*words)(src).data
 	if q.direct {
 		if q.extra == nil {
 			return 0
 		}
-		return q.extra(w, unsafe.Pointer(&data))
+		return q.extra(w, unsafe.Pointer(&(*words)(src).data))
 	}
 	down, counts := q.once(w, q.walks, place{data, -1, q})
 	if !counts {

@@ -20,7 +20,7 @@ func (p *Plan) copySlice() func(*walk, unsafe.Pointer, unsafe.Pointer) error {
 	case p.elem.flat && !hasPointers(p.elem.typ):
 		return p.copyBytes
 	case p.elem.flat && p.elem.typ.Kind() == reflect.String:
-		return copyStrings
+		return p.copyStrings
 	case p.elem.flat:
 		return p.copyFlatSlice
 	}
@@ -35,7 +35,8 @@ func (p *Plan) sliceAt(at unsafe.Pointer) reflect.Value {
 }
 
 // copyBytes is one allocation and one memmove: the compiler leaves out the zeroing in this very form.
-func (p *Plan) copyBytes(_ *walk, dst, src unsafe.Pointer) error {
+func (p *Plan) copyBytes(w *walk, dst, src unsafe.Pointer) error {
+	w.countBelow(p, src)
 	from := *(*header)(src) // by value: dst may be src
 	if from.len == 0 {
 		return p.copyEmpty(dst, from)
@@ -47,7 +48,8 @@ func (p *Plan) copyBytes(_ *walk, dst, src unsafe.Pointer) error {
 	return nil
 }
 
-func copyStrings(_ *walk, dst, src unsafe.Pointer) error {
+func (p *Plan) copyStrings(w *walk, dst, src unsafe.Pointer) error {
+	w.countBelow(p, src)
 	from := *(*[]string)(src)
 	if from == nil {
 		*(*[]string)(dst) = nil
@@ -59,7 +61,8 @@ func copyStrings(_ *walk, dst, src unsafe.Pointer) error {
 	return nil
 }
 
-func (p *Plan) copyFlatSlice(_ *walk, dst, src unsafe.Pointer) error {
+func (p *Plan) copyFlatSlice(w *walk, dst, src unsafe.Pointer) error {
+	w.countBelow(p, src)
 	from := *(*header)(src) // by value: dst may be src
 	if from.len == 0 {
 		return p.copyEmpty(dst, from)
@@ -78,6 +81,7 @@ func (p *Plan) copyDeepSlice(w *walk, dst, src unsafe.Pointer) error {
 		return p.copyEmpty(dst, from)
 	}
 	if !p.track {
+		w.count(from.len * int(p.elem.size))
 		p.makeSlice(dst, from.len)
 		return p.copyElems(w, (*header)(dst).data, from.data, from.len)
 	}
@@ -89,6 +93,7 @@ func (p *Plan) copyDeepSlice(w *walk, dst, src unsafe.Pointer) error {
 	if !w.enter() {
 		return ErrTooDeep
 	}
+	w.count(from.len * int(p.elem.size))
 	p.makeSlice(dst, from.len)
 	to := (*header)(dst).data
 	w.note(at, to)
