@@ -12,9 +12,9 @@ import (
 // so they go on to see what they saw; whatever else changes makes a new list.
 type objects[V any] struct {
 	list []V
-	// places is where a value stands, for a bag whose key has many; nil for few, and in a duplicate bag. Only writers use it,
-	// under the lock of the newest list's block.
-	places any // map[V]int
+	// index is a *valueIndex[V], for a bag whose key has many values; nil for few, and in a duplicate bag. Only writers use
+	// it, under the lock of the newest list's block.
+	index interface{ remove(v V) (useful bool) }
 	// stored is contents.stored for the values of list, and nil if there are none. Like list, it is only appended to.
 	stored *[]storedValue
 }
@@ -71,13 +71,41 @@ func (h *bagHooks[R]) leaving(r R, ok bool) {
 	}
 }
 
+// valueIndex has the values of one key.
+type valueIndex[V comparable] struct {
+	// places has the position at which each value was added. Removals make it stale.
+	places map[V]int
+	peak   int // of len(places); a map does not shrink
+}
+
+func (x *valueIndex[V]) add(v V, place int) {
+	x.places[v] = place
+	x.peak = max(x.peak, len(x.places))
+}
+
+func (x *valueIndex[V]) remove(v V) (useful bool) {
+	delete(x.places, v)
+	return v == v && len(x.places) > max(bagFew, x.peak/4) // a NaN cannot be deleted
+}
+
+func contains[V comparable](o objects[V], v V) bool {
+	if x, ok := o.index.(*valueIndex[V]); ok {
+		_, found := x.places[v]
+		return found
+	}
+	return slices.Contains(o.list, v)
+}
+
 // placeOf is where v stands in o, -1 if nowhere.
 func placeOf[V comparable](o objects[V], v V) int {
-	if m, ok := o.places.(map[V]int); ok {
-		if i, ok := m[v]; ok {
+	if x, ok := o.index.(*valueIndex[V]); ok {
+		i, found := x.places[v]
+		if !found {
+			return -1
+		}
+		if i < len(o.list) && o.list[i] == v {
 			return i
 		}
-		return -1
 	}
 	return slices.Index(o.list, v)
 }
@@ -85,34 +113,40 @@ func placeOf[V comparable](o objects[V], v V) int {
 // with adds a value at the end.
 func with[V comparable](o objects[V], v V) objects[V] {
 	o.list = append(o.list, v)
-	switch m, ok := o.places.(map[V]int); {
+	switch x, ok := o.index.(*valueIndex[V]); {
 	case ok:
-		m[v] = len(o.list) - 1
+		x.add(v, len(o.list)-1)
 	case len(o.list) > bagFew:
-		m = make(map[V]int, 2*len(o.list))
+		x = &valueIndex[V]{places: make(map[V]int, 2*len(o.list))}
 		for i, v := range o.list {
-			m[v] = i
+			x.add(v, i)
 		}
-		o.places = m
+		o.index = x
 	}
 	return o
 }
 
-// without drops the values for which out is true. Places are found anew when the next value comes.
+// without drops the values for which out is true.
 func without[V any](o objects[V], out func(V) bool) (objects[V], int) {
-	i := slices.IndexFunc(o.list, out)
-	if i < 0 {
-		return o, 0
-	}
-	rest := objects[V]{list: slices.Clone(o.list[:i])}
-	var removed []int // indexes, if o has stored values
-	for j := i; j < len(o.list); j++ {
-		if j > i && !out(o.list[j]) {
-			rest.list = append(rest.list, o.list[j])
-		} else if o.stored != nil {
-			removed = append(removed, j)
+	var removed []int // first all of them, so that nothing has changed if out panics
+	for i, v := range o.list {
+		if out(v) {
+			removed = append(removed, i)
 		}
 	}
+	if len(removed) == 0 {
+		return o, 0
+	}
+	rest := objects[V]{list: make([]V, 0, len(o.list)-len(removed)+1), index: o.index} // the next value fits too
+	next := 0
+	for _, i := range removed {
+		rest.list = append(rest.list, o.list[next:i]...)
+		next = i + 1
+		if rest.index != nil && !rest.index.remove(o.list[i]) {
+			rest.index = nil
+		}
+	}
+	rest.list = append(rest.list, o.list[next:]...)
 	for _, s := range o.allStored() {
 		if earlier, gone := slices.BinarySearch(removed, s.index); !gone {
 			rest = rest.withStored(storedValue{s.index - earlier, s.data})

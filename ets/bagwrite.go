@@ -91,7 +91,7 @@ func (t bagTable[K, V]) Expire(k K, after time.Duration) (bool, error) {
 // Insert adds a value to a key, unless it has that value already; it reports whether it was added. Errors as Table.Insert.
 func (t *Bag[K, V]) Insert(k K, v V) (added bool, err error) {
 	err = t.change("insert", k, func(o objects[V]) (objects[V], bool) {
-		if placeOf(o, v) >= 0 {
+		if contains(o, v) {
 			return o, false
 		}
 		added = true

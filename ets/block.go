@@ -19,7 +19,7 @@ type block[K comparable, V any] struct {
 	// Invariant: saved != nil only while the table's structure is locked by a snapshot.
 	epoch uint64
 	saved *contents[K, V]
-	// shared: a snapshot holds rows as well, so the next writer makes itself a copy.
+	// shared: a snapshot or another block holds rows as well, so the next writer makes itself a copy.
 	shared bool
 	dead   bool
 	stripe uint8

@@ -25,6 +25,7 @@ type directory[K comparable, V any] interface {
 	join(b, n *block[K, V]) *block[K, V]       // nil if they are too large for one
 	within(parts []frozenPart[K, V], k K) int  // of a snapshot
 	clear(epoch uint64)
+	release(epoch uint64) // clear, for a table that is no longer used
 }
 
 // core is a table: blocks, the directory that finds them, and what holds for all rows. Handles point to it.
@@ -123,7 +124,7 @@ func (c *core[K, V]) lock(k K) (b *block[K, V], hash uint64) {
 }
 
 func (c *core[K, V]) ownCounted(b *block[K, V]) {
-	if b.own(c.epoch.Load()) {
+	if b.own(c.epoch.Load()) && b.rows.count() > 0 {
 		c.stats.copies.Add(1)
 	}
 }
@@ -326,12 +327,12 @@ func (c *core[K, V]) empty() {
 // that still run with a block locked: their blocks go when they end.
 func (c *core[K, V]) abandon() {
 	if c.structure.TryLock() {
-		c.reshape(func() { c.dir.clear(c.epoch.Load()) })
+		c.reshape(func() { c.dir.release(c.epoch.Load()) })
 		return
 	}
 	go func() { // ends when the split or snapshot under way does
 		c.structure.Lock()
-		c.reshape(func() { c.dir.clear(c.epoch.Load()) })
+		c.reshape(func() { c.dir.release(c.epoch.Load()) })
 	}()
 }
 

@@ -19,6 +19,7 @@ const (
 // so no insert ever pays for a whole table.
 type hashDir[K comparable, V any] struct {
 	hash  func(K) uint64
+	none  *hashed[K, V]                   // no rows; never written
 	index atomic.Pointer[hashIndex[K, V]] // copy on write, under the table's structure lock
 	// pairs counts, for each depth, the splits into that depth that no join has undone. Under the structure lock.
 	pairs [hashDeepest + 1]int
@@ -34,21 +35,38 @@ type hashIndex[K comparable, V any] struct {
 func newHashDir[K comparable, V any]() *hashDir[K, V] {
 	seed := maphash.MakeSeed()
 	d := &hashDir[K, V]{hash: func(k K) uint64 { return maphash.Comparable(seed, k) }}
+	d.none = &hashed[K, V]{tags: noTags, hash: d.hash}
 	d.clear(0)
 	return d
 }
 
-func (d *hashDir[K, V]) clear(epoch uint64) {
-	x := &hashIndex[K, V]{shift: 64 - hashDepth, blocks: make([]atomic.Pointer[block[K, V]], 1<<hashDepth)}
-	for i := range x.blocks {
-		x.blocks[i].Store(d.block(uint64(i)<<x.shift, hashDepth, 0, epoch))
+func (d *hashDir[K, V]) clear(epoch uint64) { d.reset(hashDepth, epoch) }
+
+func (d *hashDir[K, V]) release(epoch uint64) { d.reset(0, epoch) }
+
+// reset replaces all blocks by empty ones of a depth. Many tables stay small, so the blocks are allocated together, and
+// share their rows until they are written.
+func (d *hashDir[K, V]) reset(depth uint8, epoch uint64) {
+	x := &hashIndex[K, V]{shift: 64 - depth, blocks: make([]atomic.Pointer[block[K, V]], 1<<depth)}
+	blocks := make([]block[K, V], 1<<depth)
+	for i := range blocks {
+		b := &blocks[i]
+		b.place(uint64(i)<<x.shift, depth)
+		b.rows, b.shared, b.epoch = d.none, true, epoch
+		x.blocks[i].Store(b)
 	}
 	clear(d.pairs[:])
 	d.index.Store(x)
 }
 
 func (d *hashDir[K, V]) block(prefix uint64, depth uint8, size int, epoch uint64) *block[K, V] {
-	return &block[K, V]{rows: newHashed[K, V](d.hash, size), epoch: epoch, prefix: prefix, depth: depth, stripe: uint8(prefix >> (64 - depth) % stripes)}
+	b := &block[K, V]{rows: newHashed[K, V](d.hash, size), epoch: epoch}
+	b.place(prefix, depth)
+	return b
+}
+
+func (b *block[K, V]) place(prefix uint64, depth uint8) {
+	b.prefix, b.depth, b.stripe = prefix, depth, uint8(prefix>>(64-depth)%stripes)
 }
 
 func (d *hashDir[K, V]) find(k K) (*block[K, V], uint64) {

@@ -9,8 +9,8 @@ import "slices"
 // addresses follow from the hash alone: the processor fetches them at the same time. The hash is the one that found the block,
 // of whose bits the directory takes the first and this the last.
 type hashed[K comparable, V any] struct {
-	// Invariant: len(tags) == len(rows) is a power of 2; tags[i] is 0 where rows[i] is free; between a row and the place
-	// of its hash no place is free.
+	// Invariant: len(tags) == len(rows) is a power of 2, unless tags is noTags; tags[i] is 0 where rows[i] is free;
+	// between a row and the place of its hash no place is free.
 	tags []uint8
 	rows []row[K, V]
 	n    int
@@ -21,6 +21,9 @@ const (
 	hashedLeast = 8 // places
 	tagShift    = 32
 )
+
+// noTags are those of a table without rows, which has no room and grows at its first insert.
+var noTags = []uint8{0}
 
 // newHashed has room for size rows.
 func newHashed[K comparable, V any](hash func(K) uint64, size int) *hashed[K, V] {

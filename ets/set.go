@@ -4,7 +4,6 @@ package ets
 
 import (
 	"cmp"
-	"fmt"
 	"reflect"
 	"time"
 
@@ -93,7 +92,7 @@ func newCore[K comparable, V any](name banyan.Atom, dir directory[K, V], iso iso
 
 // typesOf names the types of a table.
 func typesOf[K comparable, V any]() string {
-	return fmt.Sprintf("%v to %v", reflect.TypeFor[K](), valueType[V]())
+	return reflect.TypeFor[K]().String() + " to " + valueType[V]().String()
 }
 
 // valueType is V, or for the rows of a bag the type of their values.

@@ -44,6 +44,8 @@ func (d *treeDir[K, V]) clear(epoch uint64) {
 	d.index.Store(&treeIndex[K, V]{[]K{low}, []*chunk[K, V]{{[]K{low}, []*block[K, V]{b}}}})
 }
 
+func (d *treeDir[K, V]) release(epoch uint64) { d.clear(epoch) }
+
 // last is the position of the last of lows that is not above k; the first one counts as below everything.
 func (d *treeDir[K, V]) last(lows []K, k K) int {
 	i, found := d.order(lows[1:], k)
