@@ -98,25 +98,28 @@ func (internals) Pack(v any) any {
 	return hint.Packed{Value: v}
 }
 
-// PackCopy is Pack, except that the result shares nothing with v. term is the generic term of v.
-func (internals) PackCopy(v, term any) any {
-	if isTerm(v) {
-		return term
-	}
+// PackEncoded is Pack, except that it encodes v at once. term is what a receiver gets that does not keep types.
+func (internals) PackEncoded(v, term any) (any, error) {
 	data, err := marshalPacked(v, true)
-	if err != nil {
-		return term
-	}
-	return hint.Packed{Value: term, Binary: data}
+	return hint.Packed{Value: term, Binary: data}, err
 }
 
-// Unpack stores in what into points to the value of t, which is a result of PackCopy or the term that a packed value
+// IsTerm reports whether v needs no packing.
+func (internals) IsTerm(v any) bool { return isTerm(v) }
+
+// Unpack stores in what into points to the value of t, which is a hint.Packed or the term that a packed value
 // has arrived as. It reports false, and does nothing, if t is an ordinary term.
 func (internals) Unpack(t, into, env any) (packed bool, err error) {
 	var data []byte
 	switch t := t.(type) {
 	case hint.Packed:
 		data = t.Binary
+		if data == nil {
+			data, err = marshalPacked(t.Value, true)
+		}
+		if err != nil {
+			return true, err
+		}
 	case Tuple:
 		if len(t) == 2 && t[0] == any(packedAtom) {
 			data, _ = t[1].([]byte)

@@ -5,6 +5,11 @@ package etf
 // Key spells a value's term as a string, the same for all terms that are [Equal], so that any term can be the key of a Go map:
 // its encoding, with the keys of maps in order. [DecodeTerm] gives the term again. Its errors are those of [Marshal].
 func Key(v any) (string, error) {
+	switch v.(type) {
+	case string, Atom, int: // most keys, and they have only one encoding
+		b, err := Marshal(v)
+		return string(b), err
+	}
 	t, err := TermOf(v)
 	if err != nil {
 		return "", err

@@ -173,7 +173,11 @@ func argument[A any](c *call, i int) (a A) {
 // store puts a term, which becomes the receiver's, into a Go value by the rules of the wire.
 func store[T any](n *banyan.Node, t any, into *T) error {
 	if untyped, ok := any(into).(*any); ok {
-		*untyped = packing.Unpacked(t, n)
+		*untyped = unpacked(t, n)
+		return nil
+	}
+	if own, ok := ownCopy(t); ok && reflect.TypeOf(own) == reflect.TypeFor[T]() {
+		*into = own.(T)
 		return nil
 	}
 	if packed, err := packing.Unpack(t, into, n); packed {

@@ -83,8 +83,10 @@ func (c *call) outcomeOf(v any, err error) outcome {
 	k, args := c.req.key(), c.req.Args
 	if err == nil {
 		isolate := isolated
-		if c.packs {
+		if c.packs && c.req.Caller.Node == c.req.Self.Node().Name() {
 			isolate = packedCopy
+		} else if c.packs {
+			isolate = packedResult
 		}
 		t, err := isolate(v)
 		if err == nil {
