@@ -254,7 +254,7 @@ func (p *Self) declareDead(reason error) {
 		p.abandon(c)
 	}
 	if rel != nil {
-		rel.tell(p, reason, mine)
+		rel.tell(p, reason, mine, co)
 	}
 	room.wakeAll(co)
 	for i := range behind {

@@ -36,6 +36,7 @@ type buffer struct {
 
 	gaps  int        // zero envelopes; counted only in Self.outer
 	downs *downIndex // nil until findDown needs it
+	skips *skips     // nil until firstCandidate needs it
 }
 
 // bufferPool keeps buffers of idle processes: at rest a mailbox holds none.
@@ -62,7 +63,7 @@ func (b *buffer) recycle() {
 		return
 	}
 	b.env, b.pos, b.freed = b.env[:0], 0, 0
-	b.downs = nil
+	b.downs, b.skips = nil, nil
 	bufferPool.Put(b)
 }
 
@@ -94,7 +95,7 @@ func (b *buffer) close(n int) {
 	clear(b.env[min(len(left), len(b.env)):])
 	b.env, b.pos = left, 0
 	b.gaps = 0
-	b.downs = nil
+	b.downs, b.skips = nil, nil
 }
 
 // calls gives the calls of a batch. With the mu of the server held.

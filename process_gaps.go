@@ -27,7 +27,7 @@ func (b *buffer) closeBefore(end int) {
 		}
 	}
 	clear(b.env[b.pos:to])
-	b.pos = to
+	b.pos, b.skips = to, nil
 }
 
 // queued returns the number of messages in Self.outer.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync/atomic"
 	"time"
+	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
@@ -103,6 +104,9 @@ type Matcher interface {
 	match(m any) bool
 	// matchesType is match if that runs no code of the user, and otherwise false.
 	matchesType(m any) bool
+	// hasType reports whether m has the type that the matcher picks from, and typeKey identifies that type.
+	hasType(m any) bool
+	typeKey() unsafe.Pointer
 	// matchRecord returns the struct for a message that is its Erlang record, if that matches.
 	matchRecord(n *Node, m any) (value any, ok bool)
 }
@@ -121,11 +125,19 @@ func (ofType[T]) matchRecord(n *Node, m any) (any, bool) {
 
 func (ofType[T]) matchesType(m any) bool { _, ok := m.(T); return ok }
 
+func (ofType[T]) hasType(m any) bool { _, ok := m.(T); return ok }
+
+func (ofType[T]) typeKey() unsafe.Pointer { return keyOf[T]() }
+
 type when[T any] func(T) bool
 
 func (f when[T]) match(m any) bool { v, ok := m.(T); return ok && f(v) }
 
 func (when[T]) matchesType(any) bool { return false }
+
+func (when[T]) hasType(m any) bool { _, ok := m.(T); return ok }
+
+func (when[T]) typeKey() unsafe.Pointer { return keyOf[T]() }
 
 func (f when[T]) matchRecord(n *Node, m any) (any, bool) {
 	if v, ok := fromRecord[T](n, m); ok && f(v) {
@@ -160,7 +172,7 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 	}
 	from := 0
 	if p.inner != nil {
-		from = p.inner.pos
+		from = p.inner.firstCandidate(match)
 	}
 	var timer *time.Timer
 	for {
@@ -252,6 +264,9 @@ func (p *Self) picks(match []Matcher, m any) (converted any, ok bool) {
 		if f.match(m) {
 			return nil, true
 		}
+	}
+	if !mayBeRecord(m) {
+		return nil, len(match) == 0
 	}
 	for _, f := range match {
 		if converted, ok := f.matchRecord(p.node, m); ok {

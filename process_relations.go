@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan/internal/pausepoint"
+	"github.com/banyan-go/banyan/internal/sched"
 )
 
 // relations are what ties a process to others. Most have few, so they are made when the first is; guarded by the
@@ -88,6 +89,8 @@ type watch struct {
 	pid  PID
 	name Atom  // by name: pid holds the node
 	proc *Self // who it turned out to be, if on this node
+
+	awaited *awaitedExit // it gets the reason in place of a Down; nil for most
 }
 
 // watcher is a monitor, at the watched end.
@@ -447,7 +450,10 @@ func (p *Self) TrapExits(on bool) {
 
 // SendExit sends an exit signal to a process, as if it were linked with the sender and that had ended so. ErrKill ends it
 // whether it traps exits or not. ErrNormal is ignored unless trapped.
-func SendExit(ctx context.Context, to PID, reason error) error {
+func SendExit(ctx context.Context, to PID, reason error) error { return sendExit(ctx, nil, to, reason) }
+
+// sendExit is SendExit. co is nil, or the coroutine of a sender that is about to wait: see receiveDownOn.
+func sendExit(ctx context.Context, co *sched.Coro, to PID, reason error) error {
 	n := nodeOf(ctx)
 	if n == nil {
 		return &OpError{Op: "exit", To: to.String(), Err: ErrNoNode}
@@ -468,7 +474,7 @@ func SendExit(ctx context.Context, to PID, reason error) error {
 		return n.sendTerm(ctx, from, &Signal{Op: OpExit2, From: pid, To: to, Reason: reason})
 	}
 	if p := n.procs.get(to); p != nil {
-		p.receiveExit(pid, reason, exitSignal)
+		p.receiveExitOn(co, pid, reason, exitSignal)
 	}
 	return nil
 }
@@ -483,6 +489,11 @@ const (
 
 // receiveExit is an exit signal, at the receiver.
 func (p *Self) receiveExit(from PID, reason error, how exitKind) {
+	p.receiveExitOn(nil, from, reason, how)
+}
+
+// receiveExitOn is receiveExit for a sender that runs on the coroutine co: see receiveDownOn.
+func (p *Self) receiveExitOn(co *sched.Coro, from PID, reason error, how exitKind) {
 	if how == exitStop || from.Node != p.node.name { // the user's, or made here of what came
 		reason = soundReason(reason)
 	}
@@ -515,7 +526,7 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 		return
 	}
 	if p.trap && how != exitStop && !p.fromParent(from) {
-		p.inform(Exit{from, reason})
+		p.informOn(co, infoEnvelope(Exit{from, reason}))
 		return
 	}
 	if reason == ErrNormal && how != exitStop && !(how == exitSignal && from == p.pid) && !(p.trap && p.fromParent(from)) {
@@ -537,7 +548,7 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 	wake := p.schedule(nil)
 	p.mu.Unlock()
 	if wake {
-		p.wake(nil, false)
+		p.wake(co, false)
 	}
 	p.cancelContext()
 }
@@ -549,6 +560,12 @@ func (p *Self) fromParent(from PID) bool {
 
 // receiveDown is a monitor that fires, at the watcher. The PID is the watched process's.
 func (p *Self) receiveDown(ref Reference, who PID, reason error) {
+	p.receiveDownOn(nil, ref, who, reason)
+}
+
+// receiveDownOn is receiveDown for a sender that runs on the coroutine co. Its worker then runs the receiver too, so no
+// other has to wake up.
+func (p *Self) receiveDownOn(co *sched.Coro, ref Reference, who PID, reason error) {
 	if who.Node != p.node.name {
 		reason = soundReason(reason)
 	}
@@ -563,19 +580,26 @@ func (p *Self) receiveDown(ref Reference, who PID, reason error) {
 		return
 	}
 	delete(p.ext.monitors, ref)
+	if w.awaited != nil {
+		p.mu.Unlock()
+		w.awaited.happened(reasonOrNormal(reason), co)
+		return
+	}
 	d := Down{Monitor: ref, PID: who, Name: w.name, Node: w.pid.Node, Reason: reasonOrNormal(reason)}
 	if w.name == "" {
 		d.PID = w.pid
 	} else if who.ID == 0 {
 		d.PID = PID{}
 	}
-	p.inform(d)
+	p.informOn(co, infoEnvelope(d))
 }
 
 // inform queues a signal's message past all bounds. It is called with mu held, and returns without it.
 func (p *Self) inform(v any) { p.informEnvelope(infoEnvelope(v)) }
 
-func (p *Self) informEnvelope(e envelope) {
+func (p *Self) informEnvelope(e envelope) { p.informOn(nil, e) }
+
+func (p *Self) informOn(co *sched.Coro, e envelope) {
 	if p.outer == nil && p.firstState == firstEmpty {
 		p.first, p.firstState = e, firstFull
 	} else {
@@ -588,13 +612,13 @@ func (p *Self) informEnvelope(e envelope) {
 	wake := p.schedule(&e)
 	p.mu.Unlock()
 	if wake {
-		p.wake(nil, false)
+		p.wake(co, false)
 	}
 }
 
 // tell tells all that a process tied to them is dead. The relations belong to the caller; mine says that it runs the process.
 // Each is told by itself: what goes to another node calls methods that users wrote.
-func (r *relations) tell(p *Self, reason error, mine bool) {
+func (r *relations) tell(p *Self, reason error, mine bool, co *sched.Coro) {
 	n := p.node
 	pausepoint.Here("end: dead, nobody told")
 	for t := range r.timers {
@@ -618,7 +642,7 @@ func (r *relations) tell(p *Self, reason error, mine bool) {
 	}
 	pausepoint.Here("end: monitors of others undone, links not told")
 	for to, l := range r.links {
-		p.guarded("exit signal", func() { r.breakLink(p, to, l, reason, mine) })
+		p.guarded("exit signal", func() { r.breakLink(p, to, l, reason, mine, co) })
 	}
 	pausepoint.Here("end: links told, watchers not")
 	for ref, w := range r.eachWatcher {
@@ -626,7 +650,7 @@ func (r *relations) tell(p *Self, reason error, mine bool) {
 			if w.run != nil {
 				w.run.report(p.pid, reasonOrNormal(reason))
 			} else if w.local != nil {
-				w.local.receiveDown(ref, p.pid, reason)
+				w.local.receiveDownOn(co, ref, p.pid, reason)
 			} else {
 				n.downRemote(p, ref, w, reason, mine)
 			}
@@ -641,7 +665,7 @@ func (r *relations) tell(p *Self, reason error, mine bool) {
 }
 
 // breakLink tells one linked process.
-func (r *relations) breakLink(p *Self, to PID, l *link, reason error, mine bool) {
+func (r *relations) breakLink(p *Self, to PID, l *link, reason error, mine bool, co *sched.Coro) {
 	switch {
 	case p.starting.Load() != nil && to == r.parent() && to.Node == p.node.name: // the spawner is told by the error
 		p.unlinkHere(to)
@@ -651,7 +675,7 @@ func (r *relations) breakLink(p *Self, to PID, l *link, reason error, mine bool)
 		}
 	default:
 		if q := p.node.procs.get(to); q != nil {
-			q.receiveExit(p.pid, reason, exitLink)
+			q.receiveExitOn(co, p.pid, reason, exitLink)
 		}
 	}
 }

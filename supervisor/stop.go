@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // killTimeout is how long to wait for the end of a child that was killed. On this node that takes no time, as a process
@@ -49,41 +50,36 @@ func (s *Server) halt(self *banyan.Self, list []*child) (alive bool) {
 		delete(s.byPID, c.pid) // its Exit message is old news
 		c.pid = banyan.PID{}
 	}
-	w, err := watch(self, pids) // an error is not the end of it: see watching
-	if killed(self, err) {
-		return false
-	}
+	exits := friend.Of[banyan.Node]().MonitorExits(self, pids)
+	defer exits.Close()
 	for i := range group {
 		reason := banyan.ErrShutdown
 		if group[i].wait == Kill {
 			reason = banyan.ErrKill
 		}
-		_ = banyan.SendExit(self, group[i].pid, reason)
+		_ = exits.SendExit(group[i].pid, reason)
 	}
 	begin := time.Now()
 	for _, d := range patiences(group) {
-		gone, err := w.wait(self, d-time.Since(begin))
-		if killed(self, err) {
+		gone, err := exits.Wait(d - time.Since(begin))
+		if err != nil {
 			return false
 		}
 		if gone {
 			break
 		}
-		ends := w.ends(self, false)
 		for i := range group {
-			h := &group[i]
-			if _, ended := ends[h.pid]; h.wait == d && !ended {
+			if h := &group[i]; h.wait == d && exits.Reason(i) == nil {
 				h.late = true
-				_ = banyan.SendExit(self, h.pid, banyan.ErrKill)
+				_ = exits.SendExit(h.pid, banyan.ErrKill)
 			}
 		}
 	}
-	if _, err := w.wait(self, killTimeout); killed(self, err) {
+	if _, err := exits.Wait(killTimeout); err != nil {
 		return false
 	}
-	ends := w.ends(self, true)
 	for i := range group {
-		s.logStop(&group[i], ends[group[i].pid])
+		s.logStop(&group[i], exits.Reason(i))
 	}
 	return true
 }
