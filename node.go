@@ -41,6 +41,7 @@ type Node struct {
 	calls     callPool
 	crashes   crashList
 	sweeper   sweeper
+	timers    [timerQueues]timerQueue
 	remotes   remoteTable
 	newLinks  newLinks
 	watchers  zombieList // processes that hear of links

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/stack"
 )
 
 // plainProcess is what a process with its own goroutine has besides. The embedded part is the right to run, and where it
@@ -86,6 +87,7 @@ func (p *Self) runPlain() {
 		if !ok {
 			p.stopped, p.stopWhy = true, panicReason(recover())
 		}
+		stack.Grow()
 		p.finish()
 		p.plain.Release()
 	}()

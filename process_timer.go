@@ -25,11 +25,12 @@ type Timer struct {
 	inherited bool
 
 	mu      sync.Mutex
-	t       *time.Timer
 	due     int64 // on the node's clock
 	stopped bool
 	fired   bool // its time has come, although its message may not be queued yet
 	timerHold
+
+	position int // in its queue, plus one; 0 if it is not queued. Guarded by timerQueue.mu
 }
 
 // SendAfter delivers m to this process (to Info, or Receive) after d. Timers pass the mailbox's bounds.
@@ -157,21 +158,23 @@ func (t *Timer) begin(d time.Duration) *Timer {
 	r.timers[t] = struct{}{}
 	t.mu.Lock()
 	t.setDue(d)
-	t.t = time.AfterFunc(d, t.fire)
 	t.mu.Unlock()
 	return t
 }
 
-// setDue notes when the timer fires: in a century at the latest, so that no clock overflows. With mu held.
+// setDue sets when the timer fires: in a century at the latest, so that no clock overflows. With mu held.
 func (t *Timer) setDue(d time.Duration) {
 	t.due = t.p.node.in(d)
+	t.queue().add(t, t.due)
 }
 
 const tickName = "tick"
 
 // tickRecord is the record of an interval timer's message: it carries the timer, so that the next tick waits for this
 // one.
-var tickRecord = &record{kind: kindInfo, name: tickName, run: runTick}
+var tickRecord = &record{kind: kindInfo, name: tickName}
+
+func init() { tickRecord.run = runTick } // in the declaration it would be an initialization cycle
 
 func runTick(p *Self, e *envelope) {
 	t := (*Timer)(e.ptr)
@@ -230,7 +233,6 @@ func (t *Timer) taken() {
 	t.mu.Lock()
 	if !t.stopped {
 		t.setDue(t.every)
-		t.t.Reset(t.every)
 	}
 	t.mu.Unlock()
 }
@@ -252,9 +254,7 @@ func (t *Timer) stop() bool {
 	defer t.mu.Unlock()
 	was := !t.stopped && !t.stopping
 	t.stopped = true
-	if t.t != nil {
-		t.t.Stop()
-	}
+	t.queue().remove(t)
 	return was
 }
 

@@ -107,7 +107,7 @@ func (t *Timer) settle(stops, ofStop bool) {
 	}
 	if t.holds == 0 && t.overdue && !t.stopped {
 		t.overdue = false
-		t.t.Reset(0)
+		t.queue().add(t, t.due)
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 
 // mapScratch holds a key and a value while a map is read or written: reflection needs somewhere to put them.
 type mapScratch struct {
-	key, value reflect.Value
+	key, value     reflect.Value
+	keyAt, valueAt unsafe.Pointer // their addresses
 }
 
 // mapping makes the plan of a map.
@@ -29,7 +30,8 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 	}
 	// A pool, as the values of a map may be maps of the same type.
 	pool := &sync.Pool{New: func() any {
-		return &mapScratch{reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()}
+		k, v := reflect.New(t.Key()), reflect.New(t.Elem())
+		return &mapScratch{k.Elem(), v.Elem(), k.UnsafePointer(), v.UnsafePointer()}
 	}}
 	release := func(s *mapScratch) {
 		s.key.SetZero()
@@ -37,30 +39,33 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 		pool.Put(s)
 	}
 	mayCoincide := c.private == nil && !distinctTerms(t.Key()) // a hint is never read as a generic term
+	access := accessOf(t)
+	entry := func(e *Encoder, s *mapScratch) error {
+		start := len(e.buf)
+		if err := key.enc(e, s.keyAt); err != nil {
+			return at(keyPath(s.key.Interface()), err)
+		}
+		if mayCoincide {
+			e.keys = append(e.keys, span{start, len(e.buf)})
+		}
+		if err := value.enc(e, s.valueAt); err != nil {
+			return at(keyPath(s.key.Interface()), err)
+		}
+		return nil
+	}
 	p.enc = func(e *Encoder, p unsafe.Pointer) error {
-		m := reflect.NewAt(t, p).Elem()
-		if err := e.enterAt(m.UnsafePointer(), m.Len(), key); err != nil {
+		m, n := *(*unsafe.Pointer)(p), len(*(*map[int]int)(p)) // all maps keep their length in one place
+		if err := e.enterAt(m, n, key); err != nil {
 			return err
 		}
-		e.hintEmpty(m.Len(), m.UnsafePointer())
-		e.Map(m.Len())
+		e.hintEmpty(n, m)
+		e.Map(n)
 		first := len(e.keys)
-		if m.Len() > 0 {
+		if n > 0 {
 			s := pool.Get().(*mapScratch)
 			defer release(s)
-			for iter := m.MapRange(); iter.Next(); {
-				s.key.SetIterKey(iter)
-				start := len(e.buf)
-				if err := key.enc(e, s.key.Addr().UnsafePointer()); err != nil {
-					return at(keyPath(s.key.Interface()), err)
-				}
-				if mayCoincide {
-					e.keys = append(e.keys, span{start, len(e.buf)})
-				}
-				s.value.SetIterValue(iter)
-				if err := value.enc(e, s.value.Addr().UnsafePointer()); err != nil {
-					return at(keyPath(s.key.Interface()), err)
-				}
+			if err := access.each(p, s, entry, e); err != nil {
+				return err
 			}
 		}
 		e.depth--
@@ -75,8 +80,8 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 				return err
 			}
 		}
-		target := reflect.NewAt(t, p).Elem()
 		if n == 0 {
+			target := reflect.NewAt(t, p).Elem()
 			if target.SetZero(); d.hintedAt(start, hint.Empty) {
 				target.Set(reflect.MakeMap(t))
 			}
@@ -96,7 +101,7 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 			s.value.SetZero()
 			d.owed--
 			pos := d.pos
-			if err := key.dec(d, s.key.Addr().UnsafePointer()); err != nil {
+			if err := key.dec(d, s.keyAt); err != nil {
 				return at("[key]", err)
 			}
 			if mayNotHash && !s.key.Comparable() {
@@ -104,15 +109,14 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 				return at("[key]", d.want("a key that Go can hash"))
 			}
 			d.owed--
-			if err := value.dec(d, s.value.Addr().UnsafePointer()); err != nil {
+			if err := value.dec(d, s.valueAt); err != nil {
 				return at(keyPath(s.key.Interface()), err)
 			}
-			m.SetMapIndex(s.key, s.value)
-			if m.Len() != i+1 {
+			if access.set(m, s) != i+1 {
 				return d.fail(start, "a map with the same key twice")
 			}
 		}
-		target.Set(m)
+		*(*unsafe.Pointer)(p) = m.UnsafePointer()
 		d.depth--
 		return nil
 	}

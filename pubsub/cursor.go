@@ -24,11 +24,15 @@ type topic struct {
 
 type record struct {
 	payload     // nil data marks a gap: another node has dropped messages
-	readers int // the subscribers when it was published
 	unread  int // subscribers that have yet to read it; guarded by topic.mu
 	// decoded has a sharedMessage once a subscriber has decoded the payload for all.
 	decoded atomic.Value
+	// shares says that decoded may be set: the record has several subscribers, and is among the last maxDecoded.
+	shares atomic.Bool
 }
+
+// maxDecoded bounds the decoded messages of a topic, whose memory does not count in its bytes.
+const maxDecoded = 256
 
 type sharedMessage struct {
 	message any
@@ -37,7 +41,14 @@ type sharedMessage struct {
 func (t *topic) append(p payload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.log = append(t.log, &record{payload: p, readers: len(t.cursors), unread: len(t.cursors)})
+	r := &record{payload: p, unread: len(t.cursors)}
+	r.shares.Store(len(t.cursors) > 1)
+	t.log = append(t.log, r)
+	if len(t.log) > maxDecoded {
+		old := t.log[len(t.log)-1-maxDecoded]
+		old.shares.Store(false)
+		old.decoded.Store(sharedMessage{})
+	}
 	t.bytes += p.size()
 	t.trim()
 	t.wakeAll()

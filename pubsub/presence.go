@@ -7,9 +7,12 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clone"
 	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
@@ -135,9 +138,10 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 		})
 	})
 	var first error
+	plan := clone.OfDecoded(reflect.TypeFor[M]())
 	list := make([]Member[M], len(v.members))
 	for i, m := range v.members {
-		meta, err := decode[M](v.node, payload{data: m.Meta, exact: m.Exact})
+		meta, err := decodeShared[M](v.node, payload{data: m.Meta, exact: m.Exact}, m.decoded, plan)
 		if err != nil && first == nil {
 			first = v.key.wrap("list", fmt.Errorf("metadata of member %q on %s: %w", m.Member, m.node, err))
 		}
@@ -148,7 +152,8 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 
 type member struct {
 	*entry
-	node banyan.Atom
+	node    banyan.Atom
+	decoded *atomic.Value // see decodeShared
 }
 
 // memberLog records joins and leaves. Both slices are append-only, so a copy of the struct is an immutable snapshot.
@@ -268,7 +273,7 @@ func (b *broker) releaseRoster(k key, r *roster) {
 func (b *broker) addMember(node banyan.Atom, e *entry) {
 	r := b.rosterOf(e.Key)
 	r.index[e] = len(r.log.joined)
-	r.log.joined = append(r.log.joined, member{e, node})
+	r.log.joined = append(r.log.joined, member{e, node, new(atomic.Value)})
 	r.view = nil
 	r.changed.notify()
 }

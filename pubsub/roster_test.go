@@ -24,7 +24,7 @@ func TestRosterModel(t *testing.T) {
 	for step := range 2000 {
 		joins := []int{8, 1}[step/200%2]
 		if len(members) == 0 || random.IntN(10) < joins {
-			m := member{&entry{}, "a@h"}
+			m := member{entry: &entry{}, node: "a@h"}
 			b.addMember(m.node, m.entry)
 			members = append(members, m)
 		} else {
@@ -38,9 +38,10 @@ func TestRosterModel(t *testing.T) {
 		v, _ := b.current(key{}, r)
 		snapshots[v] = slices.Clone(members)
 	}
+	same := func(a, b member) bool { return a.entry == b.entry && a.node == b.node }
 	// Read them last, to show that later changes do not reach them.
 	for v, want := range snapshots {
-		if got := v.log.present(); v.log.len() != len(want) || !slices.Equal(got, want) {
+		if got := v.log.present(); v.log.len() != len(want) || !slices.EqualFunc(got, want, same) {
 			t.Fatalf("got %v with length %d, want %v", got, v.log.len(), want)
 		}
 	}

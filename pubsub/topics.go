@@ -6,6 +6,7 @@ import (
 	"context"
 	"iter"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -124,17 +125,28 @@ func (s *Subscription[T]) All() iter.Seq2[T, error] {
 	}
 }
 
-// decode decodes a message once for all subscribers, and returns a copy. Without a plan, each decodes it.
 func (s *Subscription[T]) decode(r *record, plan *clone.Plan) (T, error) {
-	shared, _ := r.decoded.Load().(sharedMessage)
+	if !r.shares.Load() {
+		return decode[T](s.cursor.broker.node, r.payload)
+	}
+	return decodeShared[T](s.cursor.broker.node, r.payload, &r.decoded, plan)
+}
+
+// decodeShared decodes a payload once for all readers, keeps that in decoded, and returns a copy. Without a plan, each
+// reader decodes it.
+func decodeShared[T any](node *banyan.Node, p payload, decoded *atomic.Value, plan *clone.Plan) (T, error) {
+	if plan == nil {
+		return decode[T](node, p)
+	}
+	shared, _ := decoded.Load().(sharedMessage)
 	original, ok := shared.message.(*T) // a family may be declared with several types
 	if !ok {
-		msg, err := decode[T](s.cursor.broker.node, r.payload)
-		if err != nil || plan == nil || r.readers == 1 {
-			return msg, err
+		value, err := decode[T](node, p)
+		if err != nil {
+			return value, err
 		}
-		original = new(msg)
-		r.decoded.Store(sharedMessage{original})
+		original = new(value)
+		decoded.Store(sharedMessage{original})
 	}
 	return clone.Value(plan, *original)
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/stack"
 )
 
 // executeCall is erpc:execute_call(Res, M, F, Args): the process answers by its end.
 func (s *Server) executeCall(self *banyan.Self, args []any) error {
+	stack.Grow()
 	req, ok := requestOf(self, args[1:])
 	if !ok {
 		return ofSystem(badargAtom).answer(args[0])

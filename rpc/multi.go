@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/stack"
 )
 
 // Outcome is what one node of a MultiCall answered.
@@ -44,6 +45,7 @@ func MultiCall[R any](ctx context.Context, nodes []banyan.Atom, module, function
 		a := &arrivals[R]{}
 		for i, node := range nodes {
 			go func() { // ends with its call, which ends when this loop does
+				stack.Grow()
 				v, err := callAnyway[R](out, node, module, function, list)
 				a.add(i, Outcome[R]{node, v, err})
 			}()

@@ -104,7 +104,10 @@ func isPlain(t reflect.Type, outer []reflect.Type) bool {
 	}
 	outer = append(outer, t)
 	for m := range reflect.PointerTo(t).Methods() {
-		if strings.HasPrefix(m.Name, "Marshal") || slices.Contains([]string{"Clone", "Immutable", "Error"}, m.Name) {
+		if strings.HasPrefix(m.Name, "Marshal") || strings.HasPrefix(m.Name, "Unmarshal") {
+			return false
+		}
+		if slices.Contains([]string{"Clone", "Immutable", "Error"}, m.Name) { // a copy may share it
 			return false
 		}
 	}
@@ -120,10 +123,10 @@ func isPlain(t reflect.Type, outer []reflect.Type) bool {
 		return isPlain(t.Key(), outer) && isPlain(t.Elem(), outer)
 	case reflect.Slice, reflect.Array:
 		return isPlain(t.Elem(), outer)
-	case reflect.Float32, reflect.Float64, reflect.Bool, reflect.String:
-		return true
+	case reflect.String:
+		return t != reflect.TypeFor[etf.Atom]() // not every text is an atom
 	}
-	return t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64
+	return t.Kind() >= reflect.Bool && t.Kind() <= reflect.Uint64 // and not every float is a term
 }
 
 // keepsTypes reports whether the caller is a Banyan node that takes Go types.

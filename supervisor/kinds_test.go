@@ -214,3 +214,26 @@ func TestNamedSupervisor(t *testing.T) {
 		}
 	})
 }
+
+func TestCountFollowsTheList(t *testing.T) {
+	inWorld(t, func(w *world) {
+		inner := func(id string, opts ...supervisor.ChildOption) supervisor.Spec {
+			return supervisor.Supervisor(supervisor.New(id, supervisor.Dynamic), opts...)
+		}
+		sup := w.start(supervisor.New("s", supervisor.OneForOne, w.worker("a"), inner("kept"), inner("once", supervisor.Temporary)))
+		expect := func(supervisors int, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			if n, err := supervisor.Count(w.ctx, sup); err != nil || n.Supervisors != supervisors || n.Workers != 1 {
+				t.Fatalf("got %+v, %v; want %d supervisors", n, err, supervisors)
+			}
+		}
+		expect(2, banyan.SendExit(w.ctx, w.pid(sup, "kept"), banyan.ErrKill))
+		expect(1, banyan.SendExit(w.ctx, w.pid(sup, "once"), banyan.ErrKill))
+		expect(1, supervisor.TerminateChild(w.ctx, sup, "kept"))
+		expect(0, supervisor.DeleteChild(w.ctx, sup, "kept"))
+	})
+}

@@ -108,11 +108,13 @@ func run[R any](n *banyan.Node, sup *banyan.Self, w *work[R], opts ...banyan.Spa
 		return ref, err
 	}
 	outside := n.Context(context.Background())
+	sender := outside
 	if sup != nil {
+		sender = sup // its worker then runs the task too
 		err = sup.Link(ref.PID())
 	}
 	if err == nil {
-		err = banyan.Cast(outside, ref, begin[R]{})
+		err = banyan.Cast(sender, ref, begin[R]{})
 	}
 	if err != nil {
 		_ = banyan.SendExit(outside, ref.PID(), banyan.ErrKill) // or it would wait for its work for ever

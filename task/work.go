@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/stack"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -79,6 +80,7 @@ func (w *work[R]) giveUp(n *banyan.Node, owner *banyan.Self) {
 
 // run is the goroutine of the function. A panic in it ends the process, with that reason.
 func (w *work[R]) run(self *banyan.Self, life context.Context) error {
+	stack.Grow()
 	ctx, cancel := context.WithCancel(turn.WithCause(life, w.cause))
 	defer cancel()
 	w.mu.Lock()

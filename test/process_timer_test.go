@@ -292,3 +292,48 @@ func TestMe(t *testing.T) {
 		gone(t, n, a.PID())
 	})
 }
+
+// Processes share the queues that fire their timers.
+func TestManyTimersFireOnTime(t *testing.T) {
+	bubble(t, func(t *testing.T, n *banyan.Node) {
+		const processes, each = 20, 150
+		r, start := newRand(1), time.Now()
+		results := make(chan []time.Duration)
+		for range processes {
+			delays := r.Perm(each)
+			_, err := banyan.Go(n, func(self *banyan.Self) error {
+				var timers []*banyan.Timer
+				for _, d := range delays {
+					timers = append(timers, self.SendAfter(time.Duration(d+1)*time.Second, d))
+				}
+				for i, timer := range timers {
+					if delays[i]%3 != 0 {
+						timer.Stop()
+					}
+				}
+				var times []time.Duration
+				for {
+					if _, err := banyan.ReceiveOf[int](banyan.Within(self, time.Minute), self); err != nil {
+						results <- times
+						return nil
+					}
+					times = append(times, time.Since(start))
+				}
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range processes {
+			times := <-results
+			if len(times) != each/3 {
+				t.Fatalf("%d timers have fired", len(times))
+			}
+			for i, got := range times {
+				if want := time.Duration(3*i+1) * time.Second; got != want {
+					t.Fatalf("a timer has fired after %v, want %v", got, want)
+				}
+			}
+		}
+	})
+}

@@ -641,6 +641,10 @@ type spelled struct{ N []int }
 func (*spelled) MarshalText() ([]byte, error) { return nil, nil }
 func (*spelled) UnmarshalText([]byte) error   { return nil }
 
+type restored struct{ Interned *int }
+
+func (*restored) Restore(int, []byte) error { return nil }
+
 func TestMethodsPreventShortcuts(t *testing.T) {
 	type tree struct{ Below []*tree }
 	type open struct{ V any }
@@ -654,6 +658,8 @@ func TestMethodsPreventShortcuts(t *testing.T) {
 		{snapshot{}, true, false},
 		{map[int][]snapshot{}, true, false},
 		{[]spelled{}, true, false},
+		{restored{}, false, false},
+		{struct{ Err error }{}, false, false},
 		{open{[]any{1, map[string]any{"a": []int{1}}}}, false, false},
 		{open{[]any{1, map[string]any{"a": snapshot{}}}}, true, false},
 		{open{map[int]any{1: open{&spelled{}}}}, true, false},

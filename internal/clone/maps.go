@@ -68,7 +68,9 @@ func (p *Plan) copyMap(w *walk, dst, src unsafe.Pointer) error {
 		return nil
 	}
 	if !p.track {
-		w.count(p.mapSize(src))
+		if w.measuring() {
+			w.size += p.mapSize(src)
+		}
 		return p.maps.fill(p, w, dst, src)
 	}
 	if made, ok := w.find(place{from, 0, p}); ok {

@@ -27,6 +27,7 @@ var (
 		reflect.TypeFor[interface{ UnmarshalJSON([]byte) error }](),
 		reflect.TypeFor[interface{ GobDecode([]byte) error }](),
 		reflect.TypeFor[interface{ UnmarshalTerm(any, any) error }](), //lint:any etf.TermUnmarshaler
+		reflect.TypeFor[interface{ Restore(int, []byte) error }](),    // place.Restorer
 	}
 )
 
@@ -77,30 +78,32 @@ func OfDecoded(t reflect.Type) *Plan {
 }
 
 func (p *Plan) mayReplaceDecoding() bool {
-	if p.open || hasErrorPointer(p.typ, map[reflect.Type]bool{}) {
+	if p.open || hasError(p.typ, map[reflect.Type]bool{}) {
 		return false
 	}
 	// This also finds Clone methods. A shallow one would let a reader change the kept value.
 	return p.flat || !p.hasPart(func(q *Plan) bool { return q.hasMethod(unmarshalers) })
 }
 
-// hasErrorPointer reports whether a type has a pointer that implements error. A copy shares such a pointer, to keep
-// its identity, but a reader may change what it points to.
-func hasErrorPointer(t reflect.Type, seen map[reflect.Type]bool) bool {
+// hasError reports whether a type has an error, or a pointer that implements it. A copy shares those, to keep their
+// identity, but a reader may change what they point to.
+func hasError(t reflect.Type, seen map[reflect.Type]bool) bool {
 	if seen[t] {
 		return false
 	}
 	seen[t] = true
 	switch t.Kind() {
+	case reflect.Interface:
+		return t == errorType
 	case reflect.Pointer:
-		return t.Implements(errorType) || hasErrorPointer(t.Elem(), seen)
+		return t.Implements(errorType) || hasError(t.Elem(), seen)
 	case reflect.Slice, reflect.Array:
-		return hasErrorPointer(t.Elem(), seen)
+		return hasError(t.Elem(), seen)
 	case reflect.Map:
-		return hasErrorPointer(t.Key(), seen) || hasErrorPointer(t.Elem(), seen)
+		return hasError(t.Key(), seen) || hasError(t.Elem(), seen)
 	case reflect.Struct:
 		for f := range t.Fields() {
-			if hasErrorPointer(f.Type, seen) {
+			if hasError(f.Type, seen) {
 				return true
 			}
 		}
