@@ -4,8 +4,8 @@
 
 package main
 
-// The driver starts the nodes of one scenario as OS processes. It reads their CPU clocks whenever the first node reports
-// that a timed piece of work begins or ends. So the same code measures both sides.
+// The driver starts the nodes of one scenario as OS processes. It reads their CPU clocks whenever the first node
+// reports that a timed piece of work begins or ends. So the same code measures both sides.
 
 import (
 	"bufio"

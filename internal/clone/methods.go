@@ -67,8 +67,8 @@ func (p *Plan) RunsCode(src unsafe.Pointer) bool {
 	return met
 }
 
-// OfDecoded returns the plan by which readers copy a value that was decoded once for all of them. It returns nil if such
-// a copy might differ from what a reader would decode, or might share memory that it can change.
+// OfDecoded returns the plan by which readers copy a value that was decoded once for all of them. It returns nil if
+// such a copy might differ from what a reader would decode, or might share memory that it can change.
 func OfDecoded(t reflect.Type) *Plan {
 	p, err := Of(t)
 	if err != nil || !p.replacesDecoding() {
