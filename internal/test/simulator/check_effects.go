@@ -253,7 +253,26 @@ func (a *analysis) outlivesSender(e *effect) bool {
 		return false
 	}
 	expired := declarationOf(sender.process) == session && e.period.from-sender.period.from >= sessionLife-2*clockTolerance
-	return expired || a.deletedDuring(sender.process, sender.period.from, never) || a.undone(sender.process, sender.period.from, never)
+	if expired || a.expiredBeforeRetry(sender, e) {
+		return true
+	}
+	return a.deletedDuring(sender.process, sender.period.from, never) || a.undone(sender.process, sender.period.from, never)
+}
+
+// expiredBeforeRetry reports whether a session was idle for its lifetime while its work was a dead letter.
+func (a *analysis) expiredBeforeRetry(sender *execution, e *effect) bool {
+	listed := a.namelessSince(e)
+	if declarationOf(sender.process) != session || listed == never {
+		return false
+	}
+	used := sender.period.from
+	for _, turn := range a.chains[sender.process] {
+		if turn.period.from >= listed || turn.period.from-used >= sessionLife-2*clockTolerance {
+			break
+		}
+		used = max(used, turn.period.from)
+	}
+	return listed-used >= sessionLife-2*clockTolerance
 }
 
 // namelessSince returns when an operator first saw a post or job as a dead letter, or never. It has then lost its name,
