@@ -139,7 +139,7 @@ func (c *Client) Renew(ctx context.Context, l external.Lease, seen external.Seen
 // Revoke implements external.Engine.
 func (c *Client) Revoke(ctx context.Context, own uint64) error {
 	return c.do(ctx, &c.leasePool, func(d *data, now time.Time) {
-		d.leases = slices.DeleteFunc(d.leases, func(l lease) bool { return l.ID == own || l.expires.Before(now) })
+		d.leases = slices.DeleteFunc(d.leases, func(l lease) bool { return l.ID == own || own == 0 && l.expires.Before(now) })
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -43,6 +44,40 @@ func TestHolderCommitsNothingAfterLostCommits(t *testing.T) {
 			t.Errorf("got %v, want ErrStale", err)
 		}
 		expectRow(t, b.rows(0, 0, 2), "k", "replicated")
+	})
+}
+
+// The standby lacks the last renewals of a node that has not noticed the failover, and still relies on them.
+func TestLeaseOfAnotherNodeOutlastsLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server := memengine.NewServer(1)
+		d := openOnServer(t, server)
+		other := server.Open("")
+		defer other.Close()
+		lease := external.Lease{Node: "other@localhost", Left: external.DefaultLease}
+		var err error
+		lease.ID, err = other.NewLease(t.Context(), lease)
+		must(t, err)
+		standby := server.Standby()
+		for range 8 {
+			<-time.After(external.DefaultLease / 4)
+			_, err = other.Renew(t.Context(), lease, external.Seen{}, nil)
+			must(t, err)
+		}
+		server.Failover(standby, 0)
+		exists := func() bool {
+			leases, err := other.Leases(t.Context())
+			must(t, err)
+			return slices.ContainsFunc(leases, func(l external.Lease) bool { return l.Node == lease.Node })
+		}
+		<-time.After(external.DefaultLease * 9 / 10)
+		if hooks.CommitsLostAt(d) == nil || !exists() {
+			t.Errorf("the loss was noticed at %v, and the lease exists: %v", hooks.CommitsLostAt(d), exists())
+		}
+		<-time.After(2 * external.DefaultLease)
+		if exists() {
+			t.Error("the lease has not been revoked")
+		}
 	})
 }
 

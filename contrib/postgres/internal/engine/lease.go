@@ -90,7 +90,7 @@ func (e *Engine) Renew(ctx context.Context, l external.Lease, seen external.Seen
 
 // Revoke implements external.Engine.
 func (e *Engine) Revoke(ctx context.Context, own uint64) error {
-	_, err := e.write(ctx, e.sql("DELETE FROM @leases WHERE id = $1 OR expires < "+e.dialect.now, number(int64(own))))
+	_, err := e.write(ctx, e.sql("DELETE FROM @leases WHERE id = $1 OR $1 = 0 AND expires < "+e.dialect.now, number(int64(own))))
 	return err
 }
 
