@@ -65,8 +65,10 @@ func TestLeaseOfAnotherNodeOutlastsLoss(t *testing.T) {
 			must(t, err)
 		}
 		server.Failover(standby, 0)
+		observer := server.Open("") // the failover has broken the connections of other
+		defer observer.Close()
 		exists := func() bool {
-			leases, err := other.Leases(t.Context())
+			leases, err := observer.Leases(t.Context())
 			must(t, err)
 			return slices.ContainsFunc(leases, func(l external.Lease) bool { return l.Node == lease.Node })
 		}
