@@ -78,6 +78,7 @@ var differences = []struct {
 	{regexp.MustCompile(`^local-bytes$`), "copies a []byte, which the sender could change"},
 	{regexp.MustCompile(`^ets-update$`), "copies the row for the function, and its result back"},
 	{regexp.MustCompile(`^pubsub3-subscribe$`), "waits until all nodes know of the topic"},
+	{regexp.MustCompile(`^roster-(add|remove)$`), "keeps one process for each key through the loss of a node"},
 	{regexp.MustCompile(`^db-.*3-(read|read-10|index)$`), "confirms the read with a quorum"},
 	{regexp.MustCompile(`^db-.*-filter$`), "copies each row for the program to look at"},
 }
