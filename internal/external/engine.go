@@ -35,8 +35,8 @@ type Engine interface {
 	// Renew extends a lease if it exists and the server still has what the node has seen. It returns all leases and a
 	// digest of the rows of some tables.
 	Renew(ctx context.Context, l Lease, seen Seen, tables []uint32) (Beat, error)
-	// Revoke deletes the lease with the given id, or if that is 0 the leases that have expired. A node that gives up its
-	// own must leave the others: after a loss of commits, their holders may still rely on them.
+	// Revoke deletes the lease with the given id, or if that is 0 the leases that have expired. A node that gives up
+	// its own must leave the others: after a loss of commits, their holders may still rely on them.
 	Revoke(ctx context.Context, own uint64) error
 	// Sweep forgets some of the sessions that are older than SessionLife, and reports whether there may be more.
 	Sweep(ctx context.Context) (more bool, err error)
