@@ -41,17 +41,15 @@ func (i isolation[V]) in(v V) (V, error) {
 	if i.plan == nil {
 		return v, nil
 	}
-	return i.copied(v)
+	return clone.Value(i.plan, v)
 }
-
-func (i isolation[V]) copied(v V) (V, error) { return clone.Value(i.plan, v) }
 
 // out copies what the table holds. It was copied before, so it can be copied again.
 func (i isolation[V]) out(v V) V {
 	if i.plan == nil {
 		return v
 	}
-	c, err := i.copied(v)
+	c, err := clone.Value(i.plan, v)
 	if err != nil {
 		panic(fmt.Sprintf("ets: a %T that came in by a copy cannot be copied: %v", v, err))
 	}

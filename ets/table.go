@@ -43,7 +43,7 @@ func insertRow[K comparable, V any](t Table[K, V], k K, v V, e expiry) (err erro
 	}
 	c := t.core
 	if c.copies.plan != nil {
-		if v, err = c.copies.copied(v); err != nil {
+		if v, err = c.copies.in(v); err != nil {
 			return opError("insert", t.info.name, err)
 		}
 	}
