@@ -15,21 +15,17 @@ import (
 // one, and Self leads package context to it: so contexts derive from Self without a goroutine, also through wrappers.
 type turnContext struct {
 	context.Context
-	cancel context.CancelFunc
-}
+	cancel   context.CancelFunc
+	deadline int64 // on the node's clock; 0: none
 
-func newTurnContext(deadline time.Time, bounded bool) *turnContext {
-	t := &turnContext{}
-	if bounded {
-		t.Context, t.cancel = context.WithDeadline(context.Background(), deadline)
-	} else {
-		t.Context, t.cancel = context.WithCancel(context.Background())
-	}
-	return t
+	// unclaimed says that only other goroutines have asked for it. The runner does not know of it then, and cancels it
+	// after its batch of messages. Guarded by the process's mu.
+	unclaimed bool
 }
 
 func endedTurn() *turnContext {
-	t := newTurnContext(time.Time{}, false)
+	t := &turnContext{}
+	t.Context, t.cancel = context.WithCancel(context.Background())
 	t.cancel()
 	return t
 }
@@ -75,7 +71,7 @@ func (p *Self) Err() error {
 	if t := p.currentTurn(); t != nil {
 		return t.Err()
 	}
-	if p.dying() && !p.ending {
+	if p.dying() && !p.ending || p.dead.Load() {
 		return context.Canceled
 	}
 	if d := p.deadline(); d != 0 && p.node.sched.Exact() >= d {
@@ -121,26 +117,49 @@ func (p *Self) AfterFunc(f func()) (stop func() bool) {
 	return context.AfterFunc(p.turnContext(), f)
 }
 
-// turnContext gives the current turn's. Another goroutine gets it only if the handler has asked for it: a library that
-// the handler calls may wait for Done in goroutines of its own, as the client of HTTP/2 does.
+// turnContext gives the current turn's. Another goroutine may be the first to ask: a library that the handler calls may
+// wait for Done in goroutines of its own, as the client of HTTP/2 does.
 func (p *Self) turnContext() *turnContext {
-	if _, ok := p.mine(); !ok {
+	_, mine := p.mine()
+	if mine && p.hasTurn {
 		return p.latestTurn()
 	}
-	if t := p.currentTurn(); t != nil {
-		return t
-	}
-	d, bounded := p.Deadline()
-	t := newTurnContext(d, bounded)
-	p.hasTurn = true
 	p.mu.Lock()
-	p.related().turn = t // an exit signal cancels it
-	dying := p.exit != nil && !p.ending
-	p.mu.Unlock()
-	if dying {
+	defer p.mu.Unlock()
+	if p.dead.Load() || !p.scheduled && !mine {
+		return endedTurn()
+	}
+	r := p.related()
+	if r.turn == nil || r.turn.Err() != nil || r.turn.unclaimed && r.turn.deadline != p.deadline() {
+		p.endUnclaimedTurn()
+		r.turn = p.newTurnContext() // an exit signal cancels it
+	}
+	if mine {
+		p.hasTurn, r.turn.unclaimed = true, false
+	}
+	return r.turn
+}
+
+// newTurnContext returns an unclaimed context for the running turn. With mu held.
+func (p *Self) newTurnContext() *turnContext {
+	t := &turnContext{deadline: p.deadline(), unclaimed: true}
+	if t.deadline == 0 {
+		t.Context, t.cancel = context.WithCancel(context.Background())
+	} else {
+		t.Context, t.cancel = context.WithDeadline(context.Background(), p.node.sched.Time(t.deadline))
+	}
+	if p.exit != nil && !p.ending {
 		t.cancel()
 	}
 	return t
+}
+
+// endUnclaimedTurn cancels a context that the runner has not asked for. With mu held.
+func (p *Self) endUnclaimedTurn() {
+	if r := p.ext; r != nil && r.turn != nil && r.turn.unclaimed {
+		r.turn.cancel()
+		r.turn = nil
+	}
 }
 
 // currentTurn is the context of this turn if it has been asked for. Runner only.

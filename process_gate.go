@@ -123,6 +123,9 @@ func (p *Self) interruption() error {
 	if p.ext == nil || p.ext.interrupted || p.hasTurn || p.ext.life != nil {
 		return p.exit
 	}
+	if t := p.ext.turn; t != nil && t.unclaimed {
+		return p.exit
+	}
 	return nil
 }
 
