@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -23,6 +24,7 @@ type deployment struct {
 	*harness.Group
 	addrs       []string // of the HTTP servers
 	databaseURL string   // of the PostgreSQL primary, if there is one
+	program     string   // of the HTTP servers; empty for this one
 	env         []string // added to the environment of the HTTP servers
 }
 
@@ -35,6 +37,7 @@ func newDeployment(side string) (*deployment, error) {
 func (d *deployment) httpServer(args ...string) harness.Command {
 	c := harness.Self(args...).WithEnv(d.env...)
 	c.Name, c.Dir, c.Unset = args[0], d.Dir, notInherited
+	c.Args[0] = cmp.Or(d.program, c.Args[0])
 	return c
 }
 

@@ -6,6 +6,8 @@
 //	go run -C bench ./service                       # all rows, about 8 minutes
 //	go run -C bench ./service -only hot -rounds 1   # one row
 //	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
+//	go run -C bench ./service -before /tmp/old-service          # and another build of this program
+//	go run -C bench ./service -sides banyan -quota 40            # with 40 % of a core for each node
 //	go run -C bench ./service -on-postgres 3        # three nodes on postgres.Backend, against plain Go
 //	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
 //	go run -C bench ./service -nodes 3 -stored 500000,5000000    # and by the number of stored entities
@@ -47,7 +49,8 @@ type config struct {
 	scaling    scalingConfig // likewise, if it is enabled
 	mixed      mixedConfig   // likewise
 	copies     int
-	profileDir string // empty if profiling is off
+	quota      float64 // the CPU of each Banyan node in the rows, in cores; 0 is no limit
+	profileDir string  // empty if profiling is off
 }
 
 func main() {
@@ -111,6 +114,7 @@ func parseFlags(args []string) (cfg config, err error) {
 	stored := flags.String("stored", "0", "with -nodes: write to so many stored `entities`, with commas; 0 is 1,000 awake ones")
 	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies; 3 with -scaling")
 	onPostgres := flags.Int("on-postgres", 0, "run the Banyan side as so many `nodes` that store everything in PostgreSQL")
+	before := flags.String("before", "", "also run the nodes of another build of this `program`, as the side \"before\"")
 	cfg.scaling.addFlags(flags)
 	cfg.mixed.addFlags(flags)
 	_ = flags.Parse(args) // exits on error
@@ -136,6 +140,10 @@ func parseFlags(args []string) (cfg config, err error) {
 		return cfg, errors.New("-rounds and -for must be positive")
 	case *sides != "banyan" && *sides != "postgres" && *sides != "both":
 		return cfg, fmt.Errorf("invalid -sides %q: want banyan, postgres or both", *sides)
+	case given["quota"] && !cfg.scaling.enabled && (*sides != "banyan" || *onPostgres > 0 || *nodes != ""):
+		return cfg, errors.New("-quota needs -scaling, or -sides banyan without -on-postgres and -nodes")
+	case *before != "" && (cfg.scaling.enabled || cfg.mixed.enabled || *nodes != "" || *onPostgres > 0):
+		return cfg, errors.New("-before cannot be combined with -scaling, -mixed, -nodes or -on-postgres")
 	case *onPostgres < 0 || *onPostgres > 0 && *nodes != "":
 		return cfg, errors.New("-on-postgres takes a positive number, and cannot be combined with -nodes")
 	case *sides == "postgres" && cfg.profileDir != "":
@@ -192,6 +200,16 @@ func parseFlags(args []string) (cfg config, err error) {
 			s.start = func(ctx context.Context, d *deployment) error { return pg.startBackend(ctx, d, *onPostgres) }
 		}
 		cfg.sides = append(cfg.sides, s)
+	}
+	if *before != "" {
+		program, err := filepath.Abs(*before)
+		if err != nil {
+			return cfg, err
+		}
+		cfg.sides = append(cfg.sides, side{name: "before", program: program, start: startBanyan})
+	}
+	if given["quota"] {
+		cfg.quota = cfg.scaling.quotaPercent / 100
 	}
 	if *sides != "banyan" {
 		pg, err := findPostgres()

@@ -20,6 +20,7 @@ const maxWarmUp = 500 * time.Millisecond
 type side struct {
 	name     string
 	version  string // of third-party servers, for the report
+	program  string // of the HTTP servers; empty for this one
 	profiled bool   // -cpuprofile applies to it
 	// start launches the servers in an empty deployment and returns when they are ready for load.
 	start func(context.Context, *deployment) error
@@ -66,12 +67,24 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.Close()) }()
+	var limited machines
+	defer func() { err = errors.Join(err, limited.lift(), d.Close(), limited.remove()) }()
+	d.program = s.program
 	if cfg.workloads[0].op == opWorkflow {
 		d.env = []string{workflowsVariable + "=1"}
 	}
 	if err := s.start(ctx, d); err != nil {
 		return fmt.Errorf("start: %w%s", err, d.Logs(logTailLines))
+	}
+	if cfg.quota > 0 {
+		for _, node := range d.Running() {
+			if err := limited.add(node); err != nil {
+				return err
+			}
+		}
+		if err := limited.limit(cfg.quota); err != nil {
+			return err
+		}
 	}
 	for _, w := range cfg.workloads {
 		var profilePrefix string

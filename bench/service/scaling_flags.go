@@ -36,7 +36,8 @@ type scalingConfig struct {
 
 func (s *scalingConfig) addFlags(flags *flag.FlagSet) {
 	flags.BoolVar(&s.enabled, "scaling", false, "measure throughput by cluster size, with a CPU quota for each node")
-	flags.Float64Var(&s.quotaPercent, "quota", 10, "with -scaling: the CPU of each node, in `percent` of a core")
+	flags.Float64Var(&s.quotaPercent, "quota", 10, "the CPU of each node, in `percent` of a core; "+
+		"without -scaling, the default is no limit")
 	flags.StringVar(&s.svgFile, "svg", "", "with -scaling: write a chart to `file`")
 	flags.Func("addrs", "with -scaling: the HTTP `addresses` of a running cluster, with commas; "+
 		"repeat it to compare clusters with the first", s.addCluster)
@@ -60,7 +61,7 @@ func (s *scalingConfig) addCluster(list string) error {
 
 // checkModeFlags rejects flags that the chosen mode would ignore. given has the names of the flags that are set.
 func checkModeFlags(given map[string]bool, scaling bool) error {
-	for _, name := range []string{"quota", "svg", "addrs"} {
+	for _, name := range []string{"svg", "addrs"} {
 		if given[name] && !scaling {
 			return fmt.Errorf("-%s needs -scaling", name)
 		}

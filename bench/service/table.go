@@ -38,7 +38,7 @@ func formatNumber(v float64, decimals int) string {
 	return strconv.FormatFloat(v, 'f', decimals, 64)
 }
 
-// printTable prints the medians of every cell that has measurements, and the ratios if both sides ran.
+// printTable prints the medians of every cell that has measurements, and the ratios if several sides ran.
 func printTable(out io.Writer, cfg config, r results) {
 	if len(r) == 0 {
 		return
@@ -49,7 +49,7 @@ func printTable(out io.Writer, cfg config, r results) {
 			fmt.Fprintf(out, ", %s", s.version)
 		}
 	}
-	fmt.Fprintf(out, "\nMedians over rounds of %v. Ratios are banyan / postgres.\n", cfg.duration)
+	fmt.Fprintf(out, "\nMedians over rounds of %v. Ratios are the first side over another.\n", cfg.duration)
 	if slices.ContainsFunc(cfg.workloads, func(w workload) bool { return w.op.jobs() > 0 }) {
 		fmt.Fprintln(out, "The jobs rows count jobs instead of requests, except in the latencies. On postgres, River runs them.")
 	}
@@ -62,7 +62,7 @@ func printTable(out io.Writer, cfg config, r results) {
 	fmt.Fprintln(table, "row\tclients\tside\trounds\treq/s\tmin-max\tp50 ms\tp99 ms\tCPU µs/req\terrors")
 	for _, w := range cfg.workloads {
 		label := fmt.Sprintf("%s\t%d", w.name, w.clients)
-		var measured []series
+		var measured []string
 		for _, s := range cfg.sides {
 			rounds := r[cell{w.name, s.name}]
 			if len(rounds) == 0 {
@@ -73,11 +73,11 @@ func printTable(out io.Writer, cfg config, r results) {
 			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%.0f-%.0f\t%s\t%s\t%s\t%d\n", label, s.name, len(rounds),
 				rateMetric.median(rounds), rates[0], rates[len(rates)-1],
 				p50Metric.median(rounds), p99Metric.median(rounds), cpuMetric.median(rounds), failed)
-			label, measured = "\t", append(measured, rounds)
+			label, measured = "\t", append(measured, s.name)
 		}
-		if len(measured) == 2 {
-			a, b := measured[0], measured[1]
-			fmt.Fprintf(table, "\t\tratio\t\t%s\t\t%s\t%s\t%s\t\n",
+		for i := 1; i < len(measured); i++ {
+			a, b := r[cell{w.name, measured[0]}], r[cell{w.name, measured[i]}]
+			fmt.Fprintf(table, "\t\tover %s\t\t%s\t\t%s\t%s\t%s\t\n", measured[i],
 				rateMetric.ratio(a, b), p50Metric.ratio(a, b), p99Metric.ratio(a, b), cpuMetric.ratio(a, b))
 		}
 	}
