@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/boot/internal/lifecycle"
+	"github.com/banyan-go/banyan/internal/memory"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -31,6 +32,7 @@ import (
 // after 5 seconds. All other processes then share 5 seconds to stop. A database opened with db.Start hands over
 // its votes during the drain, and is closed last.
 func Main(run func(self *banyan.Self) error) {
+	memory.KeepHeadroom()
 	c, port := parseFlags(flag.CommandLine, os.Args[1:])
 	if err := serve(c, port, run); err != nil {
 		fmt.Fprintln(os.Stderr, err)

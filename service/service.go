@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/httpserve"
+	"github.com/banyan-go/banyan/internal/memory"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/place"
@@ -151,6 +152,7 @@ func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes
 // The exit status is 0 after a graceful shutdown, 1 after a failure, and 2 if the command line is invalid. To repair a
 // damaged database file, Main restarts the program.
 func Main(name string, parts ...any) {
+	memory.KeepHeadroom()
 	p := standalone()
 	p.ownsProgram = true
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // losing the reader of the log must not kill the node

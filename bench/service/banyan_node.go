@@ -7,6 +7,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net/http"
+	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -107,9 +108,9 @@ func (read) Call(c *counter, _ *banyan.Self) (int64, error) { return c.Value, ni
 // ReadOnly declares that the message does not change the state.
 func (read) ReadOnly() bool { return true }
 
-// runBanyanNode is the main function of a node process. args are the flags of package service. A node for the scaling
-// benchmark also has the workers of a router.
-func runBanyanNode(args []string, scaling bool) error {
+// runBanyanNode is the main function of a node process, and exits it. args are the flags of package service. A node
+// for the scaling benchmark also has the workers of a router.
+func runBanyanNode(args []string, scaling bool) {
 	idle := time.Minute
 	if scaling {
 		idle = 10 * time.Minute // entities that stop would take CPU time from a later row
@@ -207,5 +208,6 @@ func runBanyanNode(args []string, scaling bool) error {
 		}
 		return startWorkers(ctx, s)
 	}
-	return service.Run(context.Background(), "bench", args, declared, service.Start(start), service.HTTP(routes), backend.Backend())
+	os.Args = append(os.Args[:1], args...)
+	service.Main("bench", declared, service.Start(start), service.HTTP(routes), backend.Backend())
 }

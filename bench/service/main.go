@@ -64,9 +64,9 @@ func run(args []string) error {
 	if len(args) > 0 {
 		switch args[0] {
 		case banyanNodeCommand:
-			return runBanyanNode(args[1:], false)
+			runBanyanNode(args[1:], false)
 		case scalingNodeCommand:
-			return runBanyanNode(args[1:], true)
+			runBanyanNode(args[1:], true)
 		case postgresAppCommand:
 			return runPostgresApp(args[1:])
 		}

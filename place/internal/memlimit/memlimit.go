@@ -10,7 +10,7 @@ import (
 	"runtime/metrics"
 	"sync"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
+	"github.com/banyan-go/banyan/internal/memory"
 )
 
 // Usage is the memory of the Go runtime, in bytes.
@@ -50,7 +50,7 @@ type Meter struct {
 	applied  int64  // the soft limit that the meter has set, or noLimit
 }
 
-var process = Meter{capacity: capacity, resident: resident, setLimit: debug.SetMemoryLimit, trim: trim, applied: noLimit}
+var process = Meter{capacity: memory.Capacity, resident: resident, setLimit: debug.SetMemoryLimit, trim: trim, applied: noLimit}
 
 // Open returns the process's meter. Call Close once for each Open.
 func Open() *Meter {
@@ -125,15 +125,6 @@ func (m *Meter) apply(limit int64) {
 		return
 	}
 	m.applied = limit
-}
-
-// capacity returns the lowest limit of the process's cgroup and its ancestors, or the machine's memory if that is less.
-func capacity() uint64 {
-	machine, _ := memlimit.FromSystem() // 0 on error
-	if group, err := memlimit.FromCgroup(); err == nil && (machine == 0 || group < machine) {
-		return group
-	}
-	return machine
 }
 
 // resident returns the process's anonymous resident memory. It is known only on Linux.

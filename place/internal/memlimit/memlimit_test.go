@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"runtime/debug"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/memory"
 )
 
 const mib = 1 << 20
@@ -107,8 +109,8 @@ func TestThisProcess(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "")
 	m := Open()
 	defer m.Close()
-	if u := m.Read(); u.Used == 0 || u.Budget <= u.Used || u.Budget >= capacity() || resident() == 0 {
-		t.Errorf("%+v, capacity %d, resident %d", u, capacity(), resident())
+	if u := m.Read(); u.Used == 0 || u.Budget <= u.Used || u.Budget >= memory.Capacity() || resident() == 0 {
+		t.Errorf("%+v, capacity %d, resident %d", u, memory.Capacity(), resident())
 	}
 }
 
