@@ -15,17 +15,21 @@ import (
 // one, and Self leads package context to it: so contexts derive from Self without a goroutine, also through wrappers.
 type turnContext struct {
 	context.Context
-	cancel   context.CancelFunc
-	deadline int64 // on the node's clock; 0: none
+	cancel context.CancelFunc
+}
 
-	// unclaimed says that only other goroutines have asked for it. The runner does not know of it then, and cancels it
-	// after its batch of messages. Guarded by the process's mu.
-	unclaimed bool
+func newTurnContext(deadline time.Time, bounded bool) *turnContext {
+	t := &turnContext{}
+	if bounded {
+		t.Context, t.cancel = context.WithDeadline(context.Background(), deadline)
+	} else {
+		t.Context, t.cancel = context.WithCancel(context.Background())
+	}
+	return t
 }
 
 func endedTurn() *turnContext {
-	t := &turnContext{}
-	t.Context, t.cancel = context.WithCancel(context.Background())
+	t := newTurnContext(time.Time{}, false)
 	t.cancel()
 	return t
 }
@@ -66,7 +70,7 @@ func (p *Self) Err() error {
 	}
 	if _, ok := p.mine(); !ok {
 		// Never nil: the caller may have seen the Done of an earlier turn close, and package context would panic.
-		return cmp.Or(p.latestTurn().Err(), context.Canceled)
+		return cmp.Or(p.turnContext().Err(), context.Canceled)
 	}
 	if t := p.currentTurn(); t != nil {
 		return t.Err()
@@ -93,7 +97,11 @@ func (p *Self) value(key any, scoped bool) any { //lint:any of context.Context
 	if p.plain != nil {
 		return p.life().Value(key)
 	}
+	_, mine := p.mine()
 	p.mu.Lock()
+	if mine {
+		p.hasTurn = true // see turnContext
+	}
 	var t *turnContext
 	var scope context.Context
 	if p.ext != nil {
@@ -117,49 +125,27 @@ func (p *Self) AfterFunc(f func()) (stop func() bool) {
 	return context.AfterFunc(p.turnContext(), f)
 }
 
-// turnContext gives the current turn's. Another goroutine may be the first to ask: a library that the handler calls may
-// wait for Done in goroutines of its own, as the client of HTTP/2 does.
+// turnContext gives the current turn's. Another goroutine gets it only if the handler has used Self as a context. A
+// library that the handler calls may wait for Done in goroutines of its own, and they may be the first to ask for it:
+// the client of HTTP/2 only looks up values before it starts them.
 func (p *Self) turnContext() *turnContext {
 	_, mine := p.mine()
-	if mine && p.hasTurn {
-		return p.latestTurn()
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.dead.Load() || !p.scheduled && !mine {
+	if mine {
+		p.hasTurn = true
+	}
+	if !p.hasTurn || p.dead.Load() {
 		return endedTurn()
 	}
 	r := p.related()
-	if r.turn == nil || r.turn.Err() != nil || r.turn.unclaimed && r.turn.deadline != p.deadline() {
-		p.endUnclaimedTurn()
-		r.turn = p.newTurnContext() // an exit signal cancels it
-	}
-	if mine {
-		p.hasTurn, r.turn.unclaimed = true, false
+	if r.turn == nil {
+		r.turn = newTurnContext(p.Deadline()) // an exit signal cancels it
+		if p.exit != nil && !p.ending {
+			r.turn.cancel()
+		}
 	}
 	return r.turn
-}
-
-// newTurnContext returns an unclaimed context for the running turn. With mu held.
-func (p *Self) newTurnContext() *turnContext {
-	t := &turnContext{deadline: p.deadline(), unclaimed: true}
-	if t.deadline == 0 {
-		t.Context, t.cancel = context.WithCancel(context.Background())
-	} else {
-		t.Context, t.cancel = context.WithDeadline(context.Background(), p.node.sched.Time(t.deadline))
-	}
-	if p.exit != nil && !p.ending {
-		t.cancel()
-	}
-	return t
-}
-
-// endUnclaimedTurn cancels a context that the runner has not asked for. With mu held.
-func (p *Self) endUnclaimedTurn() {
-	if r := p.ext; r != nil && r.turn != nil && r.turn.unclaimed {
-		r.turn.cancel()
-		r.turn = nil
-	}
 }
 
 // currentTurn is the context of this turn if it has been asked for. Runner only.
@@ -167,25 +153,26 @@ func (p *Self) currentTurn() *turnContext {
 	if !p.hasTurn {
 		return nil
 	}
-	return p.latestTurn()
-}
-
-// latestTurn returns the last context that a turn has asked for, or one that has ended.
-func (p *Self) latestTurn() *turnContext {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ext == nil || p.ext.turn == nil || p.ext.formerGate != nil {
-		return endedTurn()
+	if p.ext == nil {
+		return nil
 	}
 	return p.ext.turn
 }
 
 // endTurnContext closes it with the handler.
 func (p *Self) endTurnContext() {
-	if t := p.currentTurn(); t != nil {
+	var t *turnContext
+	p.mu.Lock()
+	p.hasTurn = false
+	if p.ext != nil {
+		t, p.ext.turn = p.ext.turn, nil
+	}
+	p.mu.Unlock()
+	if t != nil {
 		t.cancel()
 	}
-	p.hasTurn = false
 }
 
 func (p *Self) dying() bool {

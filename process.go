@@ -62,7 +62,7 @@ type Self struct {
 	reserved int32  // chunks of the node's byte budget for bytes beyond freeBytes; guarded by mu
 	stopped  bool   // the process asked to stop, for stopWhy
 	ending   bool   // Terminate has been called; written with mu held, for exit signals do nothing then
-	hasTurn  bool   // ext.turn is this turn's
+	hasTurn  bool   // the handler has used Self as a context; written with mu held
 	behaved  bool   // state is Behaved
 
 	co    atomic.Pointer[sched.Coro] // on which its turns last ran; changes with the worker

@@ -326,7 +326,6 @@ func (p *Self) drop() {
 		p.node.calls.put(p.own)
 		p.own = nil
 	}
-	p.hasTurn = false // its context was cancelled with the process
 }
 
 // reject answers a call that nobody will handle.

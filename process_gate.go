@@ -120,10 +120,7 @@ func (p *Self) closeTurn(g gate, o turn.Outcome) {
 func (p *Self) interruption() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ext == nil || p.ext.interrupted || p.hasTurn || p.ext.life != nil {
-		return p.exit
-	}
-	if t := p.ext.turn; t != nil && t.unclaimed {
+	if p.ext == nil || p.ext.interrupted || p.ext.turn != nil || p.ext.life != nil {
 		return p.exit
 	}
 	return nil

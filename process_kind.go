@@ -192,9 +192,8 @@ func (p *Self) labelPlain() {
 	pprof.SetGoroutineLabels(ctx)
 }
 
-// settled ends a turn's account with the scheduler. With mu held.
+// settled ends a turn's account with the scheduler. With mu held, or nobody else could still be the runner.
 func (p *Self) settled(c *sched.Coro) {
-	p.endUnclaimedTurn()
 	if c.Settle() {
 		p.labelled = true // from the next turn on
 	}

@@ -57,80 +57,94 @@ func TestStrayGoroutineIsAnOutsideCaller(t *testing.T) {
 	})
 }
 
-// Libraries wait for a context in goroutines of their own, which may ask for Done before the handler does.
-func TestDoneInAnotherGoroutineClosesWithTheHandler(t *testing.T) {
+func TestSelfInAStrayGoroutineIsADoneContext(t *testing.T) {
+	bubble(t, func(t *testing.T, n *banyan.Node) {
+		_, a := spawnLab(t, n)
+		in(t, n, a, func(self *banyan.Self) {
+			var wg sync.WaitGroup
+			wg.Go(func() {
+				select {
+				case <-self.Done():
+				default:
+					t.Error("Done is open")
+				}
+				if self.Err() == nil {
+					t.Error("Err is nil")
+				}
+				ctx, cancel := context.WithTimeout(self, time.Hour)
+				defer cancel()
+				<-ctx.Done()
+				ran := make(chan struct{})
+				context.AfterFunc(self, func() { close(ran) })
+				<-ran
+			})
+			wg.Wait()
+			if self.Err() != nil { // the handler itself is not concerned
+				t.Errorf("Err is %v", self.Err())
+			}
+		})
+	})
+}
+
+// A library looks up a value, and then waits for Done in a goroutine of its own. The next message of the batch finds
+// that closed.
+func TestDoneInALibrarysGoroutineClosesWithTheHandler(t *testing.T) {
 	for _, handlerAsks := range []bool{true, false} {
 		bubble(t, func(t *testing.T, n *banyan.Node) {
 			_, a := spawnLab(t, n)
-			for range 3 {
-				var stray *banyan.Self
-				var derived context.Context
-				ran := make(chan struct{})
-				in(t, n, a, func(self *banyan.Self) {
-					stray = self
-					var done <-chan struct{}
-					var wg sync.WaitGroup
-					wg.Go(func() {
-						done = self.Done()
-						ctx, cancel := context.WithCancel(self)
-						t.Cleanup(cancel)
-						derived = ctx
-						context.AfterFunc(self, func() { close(ran) })
-					})
-					wg.Wait()
-					if handlerAsks && self.Done() != done {
-						t.Error("the handler has another channel")
-					}
-					select {
-					case <-done:
-						t.Error("Done is closed while the handler runs")
-					case <-derived.Done():
-						t.Error("a derived context is done while the handler runs")
-					case <-time.After(time.Second):
-					}
-					if self.Err() != nil {
-						t.Errorf("Err is %v", self.Err())
-					}
-				})
-				next(t, derived.Done())
-				next(t, ran)
-				synctest.Wait()
-				select {
-				case <-stray.Done():
-				default:
-					t.Error("Done is open after the handler")
+			var done <-chan struct{}
+			var derived context.Context
+			request := func(self *banyan.Self) error {
+				if derived != nil && derived.Err() == nil {
+					t.Error("the context of the previous handler is open")
 				}
-				errorIs(t, stray.Err(), context.Canceled)
+				self.Value(t)
+				var library sync.WaitGroup
+				library.Go(func() {
+					done = self.Done()
+					ctx, cancel := context.WithCancel(self)
+					t.Cleanup(cancel)
+					derived = ctx
+				})
+				library.Wait()
+				if handlerAsks && self.Done() != done {
+					t.Error("the handler has another channel")
+				}
+				select {
+				case <-done:
+					t.Error("Done is closed while the handler runs")
+				case <-derived.Done():
+					t.Error("a derived context is done while the handler runs")
+				case <-time.After(time.Second):
+				}
+				return self.Err()
 			}
+			for range 4 {
+				later(t, n, a, request)
+			}
+			in(t, n, a, func(*banyan.Self) {})
+			next(t, done)
 		})
 	}
 }
 
-// The next call in the same batch has its own deadline.
-func TestDoneInAnotherGoroutineHasTheDeadlineOfItsCall(t *testing.T) {
+// Defer removes the deadline from Self, but not from a context that the turn already has.
+func TestTurnKeepsItsContextAfterDefer(t *testing.T) {
 	bubble(t, func(t *testing.T, n *banyan.Node) {
 		_, a := spawnLab(t, n)
-		wait := func(self *banyan.Self) (int, error) {
-			asked := make(chan (<-chan struct{}))
-			go func() { asked <- self.Done() }()
-			select {
-			case <-<-asked:
-				return 0, context.Canceled
-			case <-time.After(2 * time.Second):
-				return 1, nil
-			}
-		}
-		later(t, n, a, func(*banyan.Self) error { <-time.After(time.Second); return nil }) // the calls queue behind it
-		var callers sync.WaitGroup
-		for _, timeout := range []time.Duration{4 * time.Second, time.Minute} {
-			callers.Go(func() {
-				if _, err := banyan.Call(outside(n), a, ask{wait}, banyan.Timeout(timeout)); err != nil {
-					t.Errorf("the call with the timeout %v: %v", timeout, err)
-				}
-			})
-			synctest.Wait()
-		}
-		callers.Wait()
+		ended := make(chan error)
+		_, err := banyan.Call(outside(n), a, ask{func(self *banyan.Self) (int, error) {
+			done := self.Done()
+			banyan.Defer[int](self)
+			<-done
+			var library sync.WaitGroup
+			library.Go(func() { <-self.Done() })
+			library.Wait()
+			ended <- self.Err()
+			return 0, nil
+		}}, banyan.Timeout(time.Second))
+		errorIs(t, err, banyan.ErrTimeout)
+		errorIs(t, next(t, ended), context.DeadlineExceeded)
 	})
 }
 
