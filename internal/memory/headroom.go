@@ -7,6 +7,10 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // Go collects garbage each time the heap has doubled. A node has few megabytes of live data, and each message is
@@ -19,34 +23,51 @@ const (
 	capacityShare = 16
 
 	defaultPercent = 100
-	// maxPercent bounds the next goal if the live heap jumps, and the collection ends before the percentage follows.
+	// maxPercent bounds the goal if the live heap jumps, until the percentage follows.
 	maxPercent = 800
 	// minHeap is the least heap that the runtime assumes.
 	minHeap = 4 << 20
 )
 
+// recheckEvery is how often a raised GOGC is checked besides after each collection. A cleanup of the program that
+// blocks would hold up that check.
+const recheckEvery = time.Second
+
 // KeepHeadroom raises GOGC while the heap is small, for the rest of the process's life. It is for functions that own
-// the process. It leaves a GOGC alone that the environment or the program sets, also later. A memory limit still holds.
+// the process. It leaves a GOGC alone that the environment sets, and one other than 100 that the program sets. A memory
+// limit still holds.
 func KeepHeadroom() {
 	if os.Getenv("GOGC") == "" {
-		follow(pacer{headroom: min(maxHeadroom, Capacity()/capacityShare), percent: defaultPercent})
+		newPacer(min(maxHeadroom, Capacity()/capacityShare)).afterCollection()
 	}
 }
 
-// pacer is the state between two collections.
 type pacer struct {
 	headroom uint64
-	percent  int // that is in force, unless the program has set another
+
+	mu      sync.Mutex
+	percent int         // that is in force, unless the program has set another
+	recheck *time.Timer // pending while percent is raised
 }
 
+func newPacer(headroom uint64) *pacer { return &pacer{headroom: headroom, percent: defaultPercent} }
+
 // percentFor returns the GOGC with which a heap grows by up to the headroom, or else doubles.
-func (p pacer) percentFor(live uint64) int {
+func (p *pacer) percentFor(live uint64) int {
 	times := int(p.headroom / max(live, minHeap))
 	return min(max(times*defaultPercent, defaultPercent), maxPercent)
 }
 
-// follow sets GOGC now, and again after the next collection.
-func follow(p pacer) {
+// afterCollection adjusts GOGC now, and again after the next collection.
+func (p *pacer) afterCollection() {
+	p.adjust()
+	// An object without pointers might share its block with a live one.
+	runtime.AddCleanup(new(*byte), (*pacer).afterCollection, p)
+}
+
+func (p *pacer) adjust() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	s := []metrics.Sample{
 		{Name: "/gc/gogc:percent"},
 		{Name: "/gc/heap/live:bytes"},
@@ -54,16 +75,26 @@ func follow(p pacer) {
 		{Name: "/gc/scan/globals:bytes"},
 	}
 	metrics.Read(s)
-	if s[0].Value.Uint64() != uint64(p.percent) {
+	// The program's own value may be temporary: it then restores the pacer's, which must follow the heap again.
+	if s[0].Value.Uint64() == uint64(p.percent) {
+		p.set(p.percentFor(s[1].Value.Uint64() + s[2].Value.Uint64() + s[3].Value.Uint64()))
+	}
+	if p.recheck != nil {
+		p.recheck.Stop()
+	}
+	if p.percent > defaultPercent {
+		p.recheck = time.AfterFunc(align.Until(recheckEvery), p.adjust)
+	}
+}
+
+// set briefly stops the world if the value is new. With mu held.
+func (p *pacer) set(percent int) {
+	if percent == p.percent {
 		return
 	}
-	want := p.percentFor(s[1].Value.Uint64() + s[2].Value.Uint64() + s[3].Value.Uint64())
-	if want != p.percent {
-		if before := debug.SetGCPercent(want); before != p.percent { // the program has just set its own
-			debug.SetGCPercent(before)
-			return
-		}
-		p.percent = want
+	if before := debug.SetGCPercent(percent); before != p.percent { // the program has just set its own
+		debug.SetGCPercent(before)
+		return
 	}
-	runtime.AddCleanup(new(*byte), follow, p) // an object without pointers might share its block with a live one
+	p.percent = percent
 }

@@ -23,7 +23,7 @@ func TestPercentFor(t *testing.T) {
 		{8 * mb, mb, 200}, // in a container of 128 MB
 		{0, mb, 100},      // the capacity is unknown
 	} {
-		if got := (pacer{headroom: c.headroom}).percentFor(c.live); got != c.want {
+		if got := newPacer(c.headroom).percentFor(c.live); got != c.want {
 			t.Errorf("headroom %d, live %d: got %d, want %d", c.headroom, c.live, got, c.want)
 		}
 	}
@@ -42,7 +42,7 @@ func collectUntil(want uint64) {
 	}
 }
 
-func TestPercentFollowsTheHeapUntilTheProgramSetsIt(t *testing.T) {
+func TestPercentFollowsTheHeapUnlessTheProgramSetsIt(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(defaultPercent))
 	t.Setenv("GOGC", "100")
 	KeepHeadroom()
@@ -50,18 +50,30 @@ func TestPercentFollowsTheHeapUntilTheProgramSetsIt(t *testing.T) {
 		t.Fatalf("GOGC is %d, though the environment has set it", got)
 	}
 
-	follow(pacer{headroom: maxHeadroom, percent: defaultPercent})
+	newPacer(maxHeadroom).afterCollection()
 	collectUntil(maxPercent)
 	large := make([]byte, maxHeadroom)
 	collectUntil(defaultPercent)
 	runtime.KeepAlive(large)
 	collectUntil(maxPercent)
 
-	debug.SetGCPercent(50)
+	raised := debug.SetGCPercent(50)
 	for range 20 {
 		runtime.GC()
 		if got := percent(); got != 50 {
 			t.Fatalf("GOGC is %d, though the program has set it", got)
 		}
 	}
+
+	// The program restores the value, and one of its cleanups blocks.
+	debug.SetGCPercent(raised)
+	release := make(chan struct{})
+	defer close(release)
+	for range runtime.GOMAXPROCS(0) {
+		runtime.AddCleanup(new(*byte), func(c chan struct{}) { <-c }, release)
+		runtime.GC()
+	}
+	large = make([]byte, maxHeadroom)
+	collectUntil(defaultPercent)
+	runtime.KeepAlive(large)
 }
