@@ -28,7 +28,7 @@ const (
 // keyFilter knows keys that a shard has no record for. Its zero value knows none.
 type keyFilter struct {
 	mu       sync.Mutex
-	current  *filterRound // nil before the first scan, and once the shard is too large
+	current  *filterRound // nil until a scan begins
 	tooLarge bool
 	credit   int  // bytes that the scan may read; negative after a large page
 	scanning bool // a page is being read
@@ -100,6 +100,13 @@ func (f *keyFilter) add(rows []Row) {
 	if !f.tooLarge {
 		f.current = newFilterRound(min(max(filterGrowth*r.scanned, minFilterKeys), maxFilterKeys))
 	}
+}
+
+// forget starts over.
+func (f *keyFilter) forget() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.current = nil
 }
 
 // missed counts a lookup that has found nothing. If it returns a round, read a page at from, and call scanned.

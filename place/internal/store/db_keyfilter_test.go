@@ -145,3 +145,18 @@ func TestHolderFindsRecordsBehindItsFilter(t *testing.T) {
 		}
 	})
 }
+
+// A late commit of an earlier holder with the same token takes the fence. The holder notices that at its next commit.
+func TestFilterStartsOverWhenTheFenceHasChanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := dbBackend(t, openDB(t))
+		holder := b.rows(0, 0, 1).(*dbRows)
+		for !holder.keys.lacks("late") {
+			expectRow(t, holder, "late", absent)
+			synctest.Wait()
+		}
+		must(t, <-begin(b.rows(0, 0, 1), row("late", "v")))
+		must(t, <-begin(holder, row("other", "v")))
+		expectRow(t, holder, "late", "v")
+	})
+}
