@@ -36,7 +36,7 @@ type buffer struct {
 
 	gaps  int        // zero envelopes; counted only in Self.outer
 	downs *downIndex // nil until findDown needs it
-	skips *skips     // nil until firstCandidate needs it
+	skips *skips     // nil until scanSkipping needs it
 }
 
 // bufferPool keeps buffers of idle processes: at rest a mailbox holds none.

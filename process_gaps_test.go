@@ -106,7 +106,13 @@ func TestMailboxGrowth(t *testing.T) {
 			for _, d := range downs[:n] {
 				if b := p.inner; b != nil {
 					wanted := func(e envelope) bool { return e.isDown(d.Monitor) }
-					steps["receive"] += slices.IndexFunc(b.env[b.pos:], wanted)
+					from := b.pos
+					if b.skips != nil {
+						known := b.skips.of(OfType[Down](), nil)
+						from = max(from, known.end)
+						steps["receive"] += len(known.rejected)
+					}
+					steps["receive"] += 1 + slices.IndexFunc(b.env[from:], wanted)
 				}
 				receiveExactly(t, p, d, When(func(m Down) bool { return m != stuck }))
 				steps["flush after receive"] += flushSteps(p, p.inner, d.Monitor)

@@ -174,12 +174,16 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 	}
 	from := 0
 	if p.inner != nil {
-		from = p.inner.firstCandidate(match)
+		m, ok, rest := p.scanSkipping(match)
+		if ok {
+			return m, nil
+		}
+		from = rest
 	}
 	var timer *time.Timer
 	for {
 		if p.inner != nil {
-			if m, ok := p.scan(from, match); ok {
+			if m, ok := p.scan(from, len(p.inner.env), match); ok {
 				return m, nil
 			}
 		}
@@ -225,11 +229,11 @@ func ReceiveOf[T any](ctx context.Context, self *Self) (T, error) {
 	return m.(T), nil
 }
 
-// scan looks through the save queue from a position on.
-func (p *Self) scan(from int, match []Matcher) (any, bool) {
+// scan looks through the save queue between two positions.
+func (p *Self) scan(from, end int, match []Matcher) (any, bool) {
 	b := p.inner
 	gaps := 0
-	for i := from; i < len(b.env); i++ {
+	for i := from; i < end; i++ {
 		e := &b.env[i]
 		if e.rec == nil {
 			gaps++

@@ -100,13 +100,20 @@ func (t *Bag[K, V]) Insert(k K, v V) (added bool, err error) {
 	return added && err == nil, err
 }
 
-// DeleteObject removes one value of a key (ets:delete_object), and reports whether it was there.
-func (t *Bag[K, V]) DeleteObject(k K, v V) (bool, error) {
-	n, err := t.DeleteValues(k, func(w V) bool { return w == v })
-	return n > 0, err
+// DeleteObject removes one value of a key (ets:delete_object), and reports whether it was there. That copies the
+// other values of the key: to remove many, use DeleteValues.
+func (t *Bag[K, V]) DeleteObject(k K, v V) (removed bool, err error) {
+	err = t.change("delete values", k, func(o objects[V]) (objects[V], bool) {
+		removed = contains(o, v)
+		if removed {
+			o, _ = without(o, func(w V) bool { return w == v })
+		}
+		return o, removed
+	})
+	return removed, err
 }
 
-// Contains reports whether a key has a value.
+// Contains reports whether a key has a value. Its time grows with the values of the key.
 func (t *Bag[K, V]) Contains(k K, v V) bool {
 	o, _ := t.r.Lookup(k)
 	return slices.Contains(o.list, v)
