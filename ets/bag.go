@@ -123,6 +123,7 @@ func (r BagReader[K, V]) Lookup(k K) []V {
 }
 
 func (r BagReader[K, V]) out(o objects[V]) []V {
+	o = o.compact()
 	if len(o.list) == 0 {
 		return nil
 	}
@@ -159,7 +160,7 @@ func (r BagReader[K, V]) Select(where func(k K, v V) bool) iter.Seq2[K, V] {
 func flatten[K, V any](rows iter.Seq2[K, objects[V]], copies isolation[V], where func(k K, v V) bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for k, o := range rows {
-			for _, v := range o.list {
+			for _, v := range o.compact().list {
 				if (where == nil || where(k, v)) && !yield(k, copies.out(v)) {
 					return
 				}

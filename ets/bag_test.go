@@ -5,6 +5,7 @@ package ets
 import (
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -114,6 +115,18 @@ func TestBagOfMany(t *testing.T) {
 	}
 	if b.Len() != 19999 || b.Keys() != 1 {
 		t.Error(b.Len(), b.Keys())
+	}
+
+	// The removed value is in no file.
+	path := filepath.Join(t.TempDir(), "bag")
+	loaded := must[*Bag[int, int]](t)(NewBag[int, int](startNode(t), ""))
+	for _, into := range []*Bag[int, int]{loaded, b} {
+		if err := b.Save(path); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := into.Load(path); err != nil || into.Len() != 19999 || slices.Contains(into.Lookup(1), 7) {
+			t.Error(into.Len(), err)
+		}
 	}
 }
 

@@ -12,9 +12,12 @@ import (
 // so they go on to see what they saw; whatever else changes makes a new list.
 type objects[V any] struct {
 	list []V
-	// index is a *valueIndex[V], for a bag whose key has many values; nil for few, and in a duplicate bag. Only writers use
-	// it, under the lock of the newest list's block.
-	index interface{ remove(v V) (useful bool) }
+	// gone has the positions in list of values that have been removed, at most half of them. Like list, it is only
+	// appended to.
+	gone []int
+	// index is a valueIndex[V], for a bag whose key has many values, or nil. It is there whenever gone is not empty. It
+	// belongs to the newest list, and is guarded by the lock of its block.
+	index interface{ isIndex() }
 	// stored is contents.stored for the values of list, and nil if there are none. Like list, it is only appended to.
 	stored *[]storedValue
 }
@@ -46,9 +49,37 @@ func (o objects[V]) appended(v V) objects[V] {
 // bagFew is up to how many values a bag looks for a double one by one.
 const bagFew = 8
 
-func (o objects[V]) size() int { return len(o.list) }
+func (o objects[V]) size() int { return len(o.list) - len(o.gone) }
 
-func (o objects[V]) at(i int) any { return o.list[i] }
+// compact returns the same values in a list without gone ones.
+func (o objects[V]) compact() objects[V] {
+	if len(o.gone) == 0 {
+		return o
+	}
+	return o.dropped(slices.Sorted(slices.Values(o.gone)))
+}
+
+// dropped returns a new list without the values at the sorted positions, which include those that are gone.
+func (o objects[V]) dropped(positions []int) objects[V] {
+	rest := objects[V]{list: make([]V, 0, len(o.list)-len(positions))}
+	next := 0
+	for _, i := range positions {
+		rest.list = append(rest.list, o.list[next:i]...)
+		next = i + 1
+	}
+	rest.list = append(rest.list, o.list[next:]...)
+	for _, s := range o.allStored() {
+		if earlier, gone := slices.BinarySearch(positions, s.index); !gone {
+			rest = rest.withStored(storedValue{s.index - earlier, s.data})
+		}
+	}
+	return rest
+}
+
+func (o objects[V]) values() func(i int) any { //lint:any for a text
+	list := o.compact().list
+	return func(i int) any { return list[i] } //lint:any as above
+}
 
 func (objects[V]) of() reflect.Type { return reflect.TypeFor[V]() }
 
@@ -60,8 +91,8 @@ type bagHooks[R any] struct {
 // sized is what the rows of a bag are.
 type sized interface {
 	size() int
-	of() reflect.Type // what the list is of
-	at(i int) any
+	of() reflect.Type             // what the list is of
+	values() (at func(i int) any) //lint:any for a text
 }
 
 // leaving is told of a row that is removed.
@@ -71,65 +102,62 @@ func (h *bagHooks[R]) leaving(r R, ok bool) {
 	}
 }
 
-// valueIndex has the values of one key.
-type valueIndex[V comparable] struct {
-	// places has the position at which each value was added. Removals make it stale.
-	places map[V]int
-	peak   int // of len(places); a map does not shrink
-}
+// valueIndex has the position of each value of one key.
+type valueIndex[V comparable] map[V]int
 
-func (x *valueIndex[V]) add(v V, place int) {
-	x.places[v] = place
-	x.peak = max(x.peak, len(x.places))
-}
+func (valueIndex[V]) isIndex() {}
 
-func (x *valueIndex[V]) remove(v V) (useful bool) {
-	delete(x.places, v)
-	return v == v && len(x.places) > max(bagFew, x.peak/4) // a NaN cannot be deleted
-}
-
-func contains[V comparable](o objects[V], v V) bool {
-	if x, ok := o.index.(*valueIndex[V]); ok {
-		_, found := x.places[v]
-		return found
+// indexed returns o with an index if it has many values.
+func indexed[V comparable](o objects[V]) objects[V] {
+	if o.index != nil || len(o.list) <= bagFew {
+		return o
 	}
-	return slices.Contains(o.list, v)
+	index := make(valueIndex[V], len(o.list))
+	for i, v := range o.list {
+		index[v] = i
+	}
+	o.index = index
+	return o
 }
 
 // placeOf is where v stands in o, -1 if nowhere.
 func placeOf[V comparable](o objects[V], v V) int {
-	if x, ok := o.index.(*valueIndex[V]); ok {
-		i, found := x.places[v]
-		if !found {
-			return -1
-		}
-		if i < len(o.list) && o.list[i] == v {
-			return i
-		}
+	index, ok := o.index.(valueIndex[V])
+	if !ok {
+		return slices.Index(o.list, v)
 	}
-	return slices.Index(o.list, v)
+	if i, found := index[v]; found {
+		return i
+	}
+	return -1
 }
 
 // with adds a value at the end.
 func with[V comparable](o objects[V], v V) objects[V] {
 	o.list = append(o.list, v)
-	switch x, ok := o.index.(*valueIndex[V]); {
-	case ok:
-		x.add(v, len(o.list)-1)
-	case len(o.list) > bagFew:
-		x = &valueIndex[V]{places: make(map[V]int, 2*len(o.list))}
-		for i, v := range o.list {
-			x.add(v, i)
-		}
-		o.index = x
+	if index, ok := o.index.(valueIndex[V]); ok {
+		index[v] = len(o.list) - 1
 	}
+	return indexed(o)
+}
+
+// withoutPlace removes the value at a position. It copies the others only once half of the list is gone.
+func withoutPlace[V comparable](o objects[V], i int) objects[V] {
+	o = indexed(o)
+	o.gone = append(o.gone, i)
+	index, ok := o.index.(valueIndex[V])
+	if !ok || len(o.gone) > len(o.list)/2 {
+		return indexed(o.compact())
+	}
+	delete(index, o.list[i])
 	return o
 }
 
-// without drops the values for which out is true.
+// without drops the values for which out is true. The next insert makes a new index.
 func without[V any](o objects[V], out func(V) bool) (objects[V], int) {
+	live := o.compact()
 	var removed []int // first all of them, so that nothing has changed if out panics
-	for i, v := range o.list {
+	for i, v := range live.list {
 		if out(v) {
 			removed = append(removed, i)
 		}
@@ -137,20 +165,5 @@ func without[V any](o objects[V], out func(V) bool) (objects[V], int) {
 	if len(removed) == 0 {
 		return o, 0
 	}
-	rest := objects[V]{list: make([]V, 0, len(o.list)-len(removed)+1), index: o.index} // the next value fits too
-	next := 0
-	for _, i := range removed {
-		rest.list = append(rest.list, o.list[next:i]...)
-		next = i + 1
-		if rest.index != nil && !rest.index.remove(o.list[i]) {
-			rest.index = nil
-		}
-	}
-	rest.list = append(rest.list, o.list[next:]...)
-	for _, s := range o.allStored() {
-		if earlier, gone := slices.BinarySearch(removed, s.index); !gone {
-			rest = rest.withStored(storedValue{s.index - earlier, s.data})
-		}
-	}
-	return rest, len(o.list) - len(rest.list)
+	return live.dropped(removed), len(removed)
 }

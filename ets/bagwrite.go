@@ -3,7 +3,6 @@
 package ets
 
 import (
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -36,12 +35,12 @@ func (t bagTable[K, V]) change(op string, k K, f func(o objects[V]) (objects[V],
 		switch {
 		case !changed:
 			return held, nil
-		case len(o.list) == 0:
+		case o.size() == 0:
 			c.remove(b, k)
 			return held, nil
 		}
 		if held, err = c.put(b, k, o, c.afterChange(b, k), held); err == nil {
-			c.bag.objects.Add(int64(len(o.list) - len(old.list)))
+			c.bag.objects.Add(int64(o.size() - old.size()))
 		}
 		return held, err
 	})
@@ -91,7 +90,7 @@ func (t bagTable[K, V]) Expire(k K, after time.Duration) (bool, error) {
 // Insert adds a value to a key, unless it has that value already; it reports whether it was added. Errors as Table.Insert.
 func (t *Bag[K, V]) Insert(k K, v V) (added bool, err error) {
 	err = t.change("insert", k, func(o objects[V]) (objects[V], bool) {
-		if contains(o, v) {
+		if placeOf(o, v) >= 0 {
 			return o, false
 		}
 		added = true
@@ -100,23 +99,25 @@ func (t *Bag[K, V]) Insert(k K, v V) (added bool, err error) {
 	return added && err == nil, err
 }
 
-// DeleteObject removes one value of a key (ets:delete_object), and reports whether it was there. That copies the
-// other values of the key: to remove many, use DeleteValues.
+// DeleteObject removes one value of a key (ets:delete_object), and reports whether it was there.
 func (t *Bag[K, V]) DeleteObject(k K, v V) (removed bool, err error) {
 	err = t.change("delete values", k, func(o objects[V]) (objects[V], bool) {
-		removed = contains(o, v)
-		if removed {
-			o, _ = without(o, func(w V) bool { return w == v })
+		i := placeOf(o, v)
+		if i < 0 {
+			return o, false
 		}
-		return o, removed
+		removed = true
+		return withoutPlace(o, i), true
 	})
 	return removed, err
 }
 
-// Contains reports whether a key has a value. Its time grows with the values of the key.
-func (t *Bag[K, V]) Contains(k K, v V) bool {
-	o, _ := t.r.Lookup(k)
-	return slices.Contains(o.list, v)
+// Contains reports whether a key has a value.
+func (t *Bag[K, V]) Contains(k K, v V) (found bool) {
+	if t.r.pass.ok() {
+		t.r.core.readLocked(k, func(o objects[V]) { found = placeOf(o, v) >= 0 })
+	}
+	return found
 }
 
 // Insert adds a value to a key. Errors as Table.Insert.

@@ -61,7 +61,7 @@ func (c *core[K, V]) clock() int64 { return int64(time.Since(c.born)) }
 // read gives the row of a key as it is stored.
 func (c *core[K, V]) read(k K) (V, bool) {
 	if c.foreign {
-		return c.readForeign(k)
+		return c.readLocked(k, func(V) {})
 	}
 	for {
 		b, hash := c.dir.find(k)
@@ -83,8 +83,8 @@ func (c *core[K, V]) read(k K) (V, bool) {
 	}
 }
 
-// readForeign is read where a comparison may panic.
-func (c *core[K, V]) readForeign(k K) (v V, ok bool) {
+// readLocked is read where a comparison may panic. It shows the row to f, if there is one, with its block locked.
+func (c *core[K, V]) readLocked(k K, f func(V)) (v V, ok bool) {
 	for {
 		b, _ := c.dir.find(k)
 		changed := false
@@ -93,6 +93,9 @@ func (c *core[K, V]) readForeign(k K) (v V, ok bool) {
 				ok = !c.late(b, k)
 			}
 			changed = b.prints != nil && ok && !c.check.verify(b, k, v)
+			if ok {
+				f(v)
+			}
 		})
 		if changed {
 			c.check.violated(k, v)

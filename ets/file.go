@@ -70,6 +70,7 @@ func (r BagReader[K, V]) Save(path string) error {
 }
 
 func writeObjects[K comparable, V any](w *rowWriter[K, V], k K, o objects[V], e expiry) error {
+	o = o.compact()
 	var stored map[int][]string
 	if o.stored != nil {
 		stored = map[int][]string{}

@@ -25,6 +25,8 @@ type rowsOfText[K comparable, V any] struct {
 	i, of  int // the next row of page, and of a bag's row the next value
 	bytes  int
 	done   bool // there is no further block
+
+	valueAt func(int) any //lint:any of the key of a bag at i
 }
 
 // text begins to read.
@@ -75,9 +77,12 @@ func (t *rowsOfText[K, V]) next() (r RowText, more bool, err error) {
 				t.i++
 				return textOf(x.k, x.v, t.bytes), true, nil
 			}
+			if t.of == 0 {
+				t.valueAt = list.values()
+			}
 			if t.of < list.size() {
 				t.of++
-				return textOf(x.k, list.at(t.of-1), t.bytes), true, nil
+				return textOf(x.k, t.valueAt(t.of-1), t.bytes), true, nil
 			}
 			t.i, t.of = t.i+1, 0
 			continue
