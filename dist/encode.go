@@ -35,7 +35,7 @@ type encoderPool struct {
 	// huge is one buffer over keepEncoded. Memory that is new can cost many times the copy that is made to it, and a pool would
 	// lose it, as such messages make the garbage collector run. Whom it helps uses it often: else tire lets go of it.
 	huge atomic.Pointer[[]byte]
-	idle atomic.Bool // it has not been used since tire was called last
+	idle atomic.Bool // no huge message has used it since tire was called last
 }
 
 func newEncoderPool() *encoderPool {
@@ -74,7 +74,9 @@ func (p *encoderPool) release(e *encoder) {
 func (p *encoderPool) recycle(b []byte) {
 	switch {
 	case cap(b) > keepEncoded:
-		p.idle.Store(false)
+		if len(b) > keepEncoded { // small messages borrow it too, and would keep it for ever
+			p.idle.Store(false)
+		}
 		if old := p.huge.Swap(&b); old != nil && cap(*old) > cap(b) {
 			p.huge.Store(old)
 		}

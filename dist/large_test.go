@@ -61,7 +61,7 @@ func TestRoughSize(t *testing.T) {
 	}
 }
 
-// One huge buffer is used again, and let go of when nobody has used it for a while.
+// One huge buffer is used again, and let go of when only small messages have used it for a while.
 func TestHugeBufferIsUsedAgain(t *testing.T) {
 	p := newEncoderPool()
 	huge := make([]byte, keepEncoded+1)
@@ -82,7 +82,6 @@ func TestHugeBufferIsUsedAgain(t *testing.T) {
 	}
 	e.enc.Reset(e.buf, nil)
 	p.put(e)
-	p.tire()
 	p.tire()
 	if e := p.get(); cap(e.buf) > keepEncoded {
 		t.Fatal("it was not let go of")
