@@ -76,6 +76,7 @@ var differences = []struct {
 	reason string
 }{
 	{regexp.MustCompile(`^local-bytes$`), "copies a []byte, which the sender could change"},
+	{regexp.MustCompile(`^timer-servers$`), "makes the senders to a crowded mailbox wait"},
 	{regexp.MustCompile(`^ets-update$`), "copies the row for the function, and its result back"},
 	{regexp.MustCompile(`^pubsub3-subscribe$`), "waits until all nodes know of the topic"},
 	{regexp.MustCompile(`^roster-(add|remove)$`), "keeps one process for each key through the loss of a node"},
