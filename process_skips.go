@@ -61,14 +61,14 @@ func (p *Self) scanSkipping(match []Matcher) (message any, ok bool, from int) { 
 		if at >= from {
 			break
 		}
-		if message, ok = p.scan(at, at+1, match); ok {
+		if message, ok := p.scan(at, at+1, match); ok {
 			return message, true, 0
 		}
 	}
 	for from = max(from, b.pos); from < len(b.env); from++ {
 		e := &b.env[from]
 		if slices.ContainsFunc(match, e.mayMatch) {
-			if message, ok = p.scan(from, from+1, match); ok {
+			if message, ok := p.scan(from, from+1, match); ok {
 				return message, true, 0
 			}
 		}

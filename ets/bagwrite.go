@@ -100,8 +100,9 @@ func (t *Bag[K, V]) Insert(k K, v V) (added bool, err error) {
 }
 
 // DeleteObject removes one value of a key (ets:delete_object), and reports whether it was there.
-func (t *Bag[K, V]) DeleteObject(k K, v V) (removed bool, err error) {
-	err = t.change("delete values", k, func(o objects[V]) (objects[V], bool) {
+func (t *Bag[K, V]) DeleteObject(k K, v V) (bool, error) {
+	removed := false
+	err := t.change("delete values", k, func(o objects[V]) (objects[V], bool) {
 		i := placeOf(o, v)
 		if i < 0 {
 			return o, false
@@ -113,7 +114,8 @@ func (t *Bag[K, V]) DeleteObject(k K, v V) (removed bool, err error) {
 }
 
 // Contains reports whether a key has a value.
-func (t *Bag[K, V]) Contains(k K, v V) (found bool) {
+func (t *Bag[K, V]) Contains(k K, v V) bool {
+	found := false
 	if t.r.pass.ok() {
 		t.r.core.readLocked(k, func(o objects[V]) { found = placeOf(o, v) >= 0 })
 	}
