@@ -31,6 +31,19 @@ type overview struct {
 	Unwatched                  []banyan.Atom
 	Queues, Busiest, Restarted []introspect.Process
 	Silent, Splits             int
+
+	database    introspect.Database
+	databaseErr error
+}
+
+// Verdict is for the template.
+func (v overview) Verdict() verdict {
+	return health{len(v.Alarms), v.Nodes, v.Splits, v.database, v.databaseErr}.verdict()
+}
+
+// Partial reports whether a node that has not left has sent no data.
+func (v overview) Partial() bool {
+	return slices.ContainsFunc(v.Nodes, func(n introspect.Node) bool { return n.Silent != "" && n.State != "left" })
 }
 
 // firstRows is how many processes the overview shows of each list.
@@ -61,6 +74,7 @@ func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (an
 	var wg sync.WaitGroup
 	wg.Go(func() { v.Nodes, err = o.view.Nodes(ctx) })
 	wg.Go(func() { events, err2 = o.view.Events(ctx, "", 12) })
+	v.database, v.databaseErr = o.replicas(ctx)
 	wg.Wait()
 	err = cmp.Or(err, err2)
 	if err != nil {

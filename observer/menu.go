@@ -27,13 +27,14 @@ type menuGroup struct {
 	Pages []page
 }
 
-// menuOf groups the pages that have a label. It omits those without a data source, and groups that are left empty.
-func (o *Observer) menuOf(all []page) (menu []menuGroup) {
+// menuOf groups the pages that have a label. It omits those that the role may not see or that have no data source,
+// and groups that are left empty.
+func (o *Observer) menuOf(all []page, role Role) (menu []menuGroup) {
 	for _, layout := range menuLayout {
 		group := menuGroup{Name: layout.name}
 		for _, path := range layout.paths {
-			if o.hasSourceFor(path) {
-				i := slices.IndexFunc(pages, func(p page) bool { return p.path == path })
+			i := slices.IndexFunc(pages, func(p page) bool { return p.path == path })
+			if role >= pages[i].needs && o.hasSourceFor(path) {
 				group.Pages = append(group.Pages, pages[i])
 			}
 		}

@@ -18,8 +18,10 @@ func TestMenuGroups(t *testing.T) {
 	show := func(context.Context) (template.HTML, error) { return "", nil }
 	const runtime = "Runtime Processes Supervision Tables Names"
 	for want, options := range map[string]Options{
-		"Overview Alarms Logs " + runtime + " Cluster Network Load Latency": {},
+		"Overview Alarms " + runtime + " Cluster Network Load Latency":      {},
+		"Overview Alarms Logs " + runtime + " Cluster Network Load Latency": {Local: Inspector},
 		"Overview Own Alarms Logs Service Entities Jobs Workflows " + runtime + " Cluster Network Load Latency Database": {
+			Local:   Inspector,
 			Storage: largeStorage{Provider: entityview.Provide(largeSource{})},
 			Sheets:  []Sheet{{Path: "own", Title: "Own", Show: show}, {Path: "untitled", Show: show}},
 		},

@@ -190,7 +190,7 @@ func (o *Observer) show(p page, all []page) func(http.ResponseWriter, *http.Requ
 			_, _ = io.WriteString(w, string(body)) // who looks may have gone
 		default:
 			body, title, code := o.body(introspect.AtOnce(r.Context()), p, q, v)
-			o.write(w, code, frame{Title: title, Menu: o.menuOf(all), Path: p.path, Who: v, Live: p.pause(q), Body: body})
+			o.write(w, code, frame{Title: title, Menu: o.menuOf(all, v.role), Path: p.path, Who: v, Live: p.pause(q), Body: body})
 		}
 	}
 }

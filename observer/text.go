@@ -44,7 +44,11 @@ func beginning(text string) string {
 // clean is users' text without characters that change how a page or a terminal shows other text.
 func clean(v any) string {
 	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || !unicode.IsControl(r) && !unicode.Is(unicode.Cf, r) {
+		switch r {
+		case '\n', '\t', '\u200c', '\u200d', '\u00ad': // Persian, Sinhala and emoji need the joiners
+			return r
+		}
+		if !unicode.IsControl(r) && !unicode.Is(unicode.Cf, r) {
 			return r
 		}
 		return unicode.ReplacementChar
