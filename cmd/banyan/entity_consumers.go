@@ -28,7 +28,7 @@ type: "banyan dead retry" tries it again, and "banyan dead discard" skips it.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
 				list, silent := s.Consumers(ctx, nodes)
-				return printPartial(nodes, silent, func() error { return consumerTable(list, f).print(jsonOutput(c.OutOrStdout()), f) })
+				return printPartial(nodes, silent, func() error { return consumerTable(list, f).print(c.OutOrStdout(), f) })
 			})
 		},
 	}

@@ -46,7 +46,7 @@ Change or delete all but one of them. It lists up to 1,000 values. While an inde
 				if len(list) >= entityview.MaxDuplicates {
 					client.log.print("there may be more: resolve these, then run the command again")
 				}
-				return duplicateTable(list).print(jsonOutput(c.OutOrStdout()), f)
+				return duplicateTable(list).print(c.OutOrStdout(), f)
 			})
 		},
 	}

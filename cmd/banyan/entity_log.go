@@ -55,7 +55,7 @@ cursor of each entry. For a long log, use -n 0 -o jsonl: the other formats hold 
 				table := logTable()
 				flush := func() error {
 					defer func() { table.list = nil }()
-					return table.print(jsonOutput(c.OutOrStdout()), f)
+					return table.print(c.OutOrStdout(), f)
 				}
 				next, err := client.readLog(ctx, q, func(page []place.Logged[json.RawMessage]) error {
 					for _, e := range page {

@@ -27,7 +27,7 @@ type infoRows struct{ infoJSON }
 
 // print writes it.
 func (r infoRows) print(w io.Writer, f format) error {
-	e := json.NewEncoder(w)
+	e := json.NewEncoder(jsonOutput(w))
 	switch f.name {
 	case "json":
 		e.SetIndent("", "  ")

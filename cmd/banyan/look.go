@@ -135,7 +135,7 @@ func age(t, now time.Time) string {
 
 // printJSON prints one answer; as jsonl in one line.
 func printJSON(c *cobra.Command, f format, v any) error {
-	e := json.NewEncoder(c.OutOrStdout())
+	e := json.NewEncoder(jsonOutput(c.OutOrStdout()))
 	e.SetEscapeHTML(false) // pids have < and >
 	if f.name != "jsonl" {
 		e.SetIndent("", "  ")

@@ -50,7 +50,7 @@ type rows[T any] struct {
 func (r rows[T]) print(w io.Writer, f format) error {
 	switch f.name {
 	case "json":
-		e := json.NewEncoder(w)
+		e := json.NewEncoder(jsonOutput(w))
 		e.SetEscapeHTML(false) // pids have < and >
 		e.SetIndent("", "  ")
 		if r.list == nil {
@@ -58,7 +58,7 @@ func (r rows[T]) print(w io.Writer, f format) error {
 		}
 		return e.Encode(r.list)
 	case "jsonl":
-		e := json.NewEncoder(w)
+		e := json.NewEncoder(jsonOutput(w))
 		e.SetEscapeHTML(false) // pids have < and >
 		for _, v := range r.list {
 			if err := e.Encode(v); err != nil {

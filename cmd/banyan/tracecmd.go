@@ -147,7 +147,7 @@ func (t *tracer) poll(ctx context.Context, nodes []banyan.Atom) error {
 
 func (t *tracer) print(e traceEvent) error {
 	if t.asJSON {
-		return json.NewEncoder(t.out).Encode(e)
+		return json.NewEncoder(jsonOutput(t.out)).Encode(e)
 	}
 	result := "ok"
 	if e.Error != "" {

@@ -29,15 +29,7 @@ func printRuns(list []workflowops.Run, out io.Writer, f format) error {
 			}
 			return []string{r.Name, r.Status, age(r.Started, now), timeTaken(r.Started, r.Finished), step,
 				errorColumn(r.Cause(), f), r.Parent, fmt.Sprint(r.ChildCount)}
-		}}.print(jsonOutputFor(out, f), f)
-}
-
-// jsonOutputFor is jsonOutput if f is a format of JSON.
-func jsonOutputFor(out io.Writer, f format) io.Writer {
-	if f.name == "json" || f.name == "jsonl" {
-		return jsonOutput(out)
-	}
-	return out
+		}}.print(out, f)
 }
 
 func printRun(r workflowops.Run, out io.Writer, f format) error {
