@@ -34,7 +34,7 @@ func ticketService(t *testing.T) string {
 	admin := "127.0.0.1:" + freePort(t)
 	// With -port, the node does not use the machine's port mapper.
 	c := exec.CommandContext(t.Context(), program, "-http", "127.0.0.1:0", "-admin", admin, "-port", freePort(t),
-		"-admin-auth", usersFile(t, "viewer"))
+		"-admin-auth", usersFile(t, "inspector"))
 	c.Dir = t.TempDir()
 	c.Env = append(os.Environ(), "HOME="+c.Dir)
 	c.Stderr = t.Output()
