@@ -140,6 +140,8 @@ func parseFlags(args []string) (cfg config, err error) {
 		return cfg, errors.New("-rounds and -for must be positive")
 	case *sides != "banyan" && *sides != "postgres" && *sides != "both":
 		return cfg, fmt.Errorf("invalid -sides %q: want banyan, postgres or both", *sides)
+	case !(cfg.scaling.quotaPercent >= minQuotaPercent && cfg.scaling.quotaPercent <= 100): // also rejects NaN
+		return cfg, fmt.Errorf("invalid -quota %v: want %d to 100", cfg.scaling.quotaPercent, minQuotaPercent)
 	case given["quota"] && !cfg.scaling.enabled && (*sides != "banyan" || *onPostgres > 0 || *nodes != ""):
 		return cfg, errors.New("-quota needs -scaling, or -sides banyan without -on-postgres and -nodes")
 	case *before != "" && (cfg.scaling.enabled || cfg.mixed.enabled || *nodes != "" || *onPostgres > 0):

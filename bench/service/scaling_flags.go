@@ -25,7 +25,7 @@ const (
 	minQuotaPercent = 5
 )
 
-// scalingConfig is the part of the command line that only -scaling has.
+// scalingConfig is the part of the command line that -scaling has. The rows share -quota.
 type scalingConfig struct {
 	enabled      bool
 	quotaPercent float64    // of a core, for each machine; 0 with addrs
@@ -102,9 +102,6 @@ func (s *scalingConfig) plan(nodes, sides string, only *regexp.Regexp, copies in
 	sizes, err := parseSizes(nodes)
 	if err != nil {
 		return err
-	}
-	if !(s.quotaPercent >= minQuotaPercent && s.quotaPercent <= 100) { // also rejects NaN
-		return fmt.Errorf("invalid -quota %v: want %d to 100", s.quotaPercent, minQuotaPercent)
 	}
 	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
 		return errors.New("-scaling needs root on Linux to create cgroups: use sudo, or -addrs with a running cluster")

@@ -115,6 +115,7 @@ func TestInvalidScalingFlags(t *testing.T) {
 		"-scaling -stored 5":                          "cannot be combined",
 		"-scaling -nodes 2":                           "invalid -nodes",
 		"-scaling -quota 1":                           "invalid -quota",
+		"-sides banyan -quota 0":                      "invalid -quota",
 		"-scaling -only hot":                          "matches none",
 		"-scaling -addrs 127.0.0.1:1 -quota 20":       "cannot be combined",
 		"-scaling -addrs 127.0.0.1:1 -sides postgres": "takes Banyan nodes",
