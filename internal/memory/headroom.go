@@ -34,8 +34,8 @@ const (
 const recheckEvery = time.Second
 
 // KeepHeadroom raises GOGC while the heap is small, for the rest of the process's life. It is for functions that own
-// the process. It does nothing if the environment sets GOGC, and pauses while the program has set another value than its
-// own. A memory limit still holds.
+// the process. It does nothing if the environment sets GOGC, and pauses while the program has set another value than
+// its own. A memory limit still holds.
 func KeepHeadroom() {
 	if os.Getenv("GOGC") == "" {
 		newPacer(min(maxHeadroom, Capacity()/capacityShare)).afterCollection()
