@@ -358,8 +358,10 @@ func (m startWorker) Call(h *host, self *banyan.Self) (banyan.PID, error) {
 	switch {
 	case spawn == nil:
 		return banyan.PID{}, fmt.Errorf("%w: %s does not declare the pool", banyan.ErrNotRegistered, h.node.Name())
-	case h.stopping || m.By != h.coordinator.PID:
+	case h.stopping:
 		return banyan.PID{}, fmt.Errorf("%w: %s has left the pool", banyan.ErrNodeStopped, h.node.Name())
+	case m.By != h.coordinator.PID:
+		return banyan.PID{}, errDetached
 	}
 	w := &worker{workerInfo: workerInfo{Slot: m.Slot, Predecessor: m.Predecessor}}
 	if !m.Predecessor.IsZero() {

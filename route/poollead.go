@@ -21,7 +21,10 @@ import (
 // standInBackoff replaces the intensity of a stand-in, which has no supervisor to restart it.
 var standInBackoff = restart.Backoff{First: 100 * time.Millisecond, Longest: 10 * time.Second}
 
-var errDeposed = errors.New("the pool has another coordinator")
+var (
+	errDeposed  = errors.New("the pool has another coordinator")
+	errDetached = errors.New("the host no longer follows this coordinator")
+)
 
 // member is a node to which a coordinator has tried to attach.
 type member struct {
@@ -226,9 +229,14 @@ func (p *PoolServer) publishTo(self *banyan.Self, node banyan.Atom, first int, p
 	}
 	err := banyan.Cast(banyan.NoWait(self), hostAt(p.cfg.name, node), placed{self.PID(), len(p.slots), first, pids})
 	if err != nil { // the next attach sends all slots
-		self.Demonitor(p.members[node].monitor)
-		delete(p.members, node)
+		p.detach(self, node)
 	}
+}
+
+// detach forgets an attached host, so that the next attach asks it again.
+func (p *PoolServer) detach(self *banyan.Self, node banyan.Atom) {
+	self.Demonitor(p.members[node].monitor)
+	delete(p.members, node)
 }
 
 // deposed says that a host has accepted a better coordinator.

@@ -152,3 +152,25 @@ func TestWorkerHasOneLoopAfterAMove(t *testing.T) {
 		m.drain("b@sim")
 	})
 }
+
+// Node b starts the pool by itself, and its host follows node a before the last worker has started. As b may put
+// workers on no other node, only its own host can tell it.
+func TestPoolIsDeposedWhileItStarts(t *testing.T) {
+	runMill(t, 1, time.Millisecond, 4, four[:1], func(m *mill) {
+		m.onStart.Store(new(func(context.Context, *banyan.Self) error {
+			<-time.After(time.Second)
+			return nil
+		}))
+		m.sim.Start("b@sim")
+		time.AfterFunc(1500*time.Millisecond, func() { m.sim.Connect() })
+		m.spec = route.Pool("mill", m.newMiller, 4, only("b@sim"))
+		m.supervise("b@sim")
+		sleep(time.Minute)
+		m.expectWorkers("a:2 b:2")
+		m.unsupervise("a@sim")
+		sleep(time.Minute)
+		m.expectWorkers("b:4")
+		m.unsupervise("b@sim")
+		m.expectWorkers("")
+	})
+}

@@ -245,7 +245,7 @@ func (p *PoolServer) start(self *banyan.Self, i int, why string) error {
 // constructorFailed tells the failure of a worker's constructor from that of its node, or of the way to it.
 func (p *PoolServer) constructorFailed(self *banyan.Self, node banyan.Atom, err error, took time.Duration) bool {
 	switch here := self.Node(); {
-	case errors.Is(err, banyan.ErrNodeStopped), errors.Is(err, banyan.ErrNotRegistered):
+	case errors.Is(err, banyan.ErrNodeStopped), errors.Is(err, banyan.ErrNotRegistered), errors.Is(err, errDetached):
 		return false
 	case node == here.Name():
 		return true
@@ -271,6 +271,12 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 	}
 	if err == nil {
 		w.PID, err = p.spawn(self, node, w)
+	}
+	if errors.Is(err, errDetached) { // the reason waits in the mailbox, which a pool that is starting does not read
+		p.detach(self, node)
+		if p.attach(self, node) == errDeposed {
+			return errDeposed
+		}
 	}
 	if err != nil {
 		p.bad[node] = nodeFailure{"it could not start a worker: " + fmt.Sprint(err), time.Now().Add(max(badFor, tooLong*time.Since(began)))}

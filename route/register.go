@@ -83,6 +83,7 @@ func init() {
 	banyan.RegisterError("route.moved", ErrMoved)
 	banyan.RegisterError("route.removed", ErrRemoved)
 
+	banyan.RegisterError("route.detached", errDetached)
 	banyan.RegisterSpawnArgs(hostConstructor, startHost)
 	banyan.RegisterCall[attach]("%banyan_pool_attach")
 	banyan.RegisterCall[startWorker]("%banyan_pool_start_worker")
