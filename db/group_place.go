@@ -153,6 +153,9 @@ func (m *member) place(r *roster, known map[uint64]*leadership, lost strays) map
 			uses = nil
 		}
 		l.looked = time.Now()
+		if r.gatherer.number != 0 && r.homes[st.Group] != 0 { // its users are about to follow
+			l.use = placement.Use{}
+		}
 		if m.placeGroup(st, homes[st.Group], r, l, steps > 0) {
 			steps--
 		}

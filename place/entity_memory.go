@@ -95,6 +95,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 		}
 		cycle = u.Cycle
 		load := float64(u.Used) / float64(u.Budget)
+		p.workMeter.memory.Store(&load)
 		if load > evictFrom*3/4 {
 			wait = fastMemoryPoll
 		}

@@ -111,7 +111,10 @@ func (p *Placer) addConsumers(placed []Placed) error {
 			return fmt.Errorf("consumer %q of log %q: %w", id.Name, id.Log, err)
 		}
 		l := p.kinds[c.log.kinds[i]]
-		f := l.logs.AddFeeder(id, func(ctx context.Context, batch []store.LogEntry) error { return c.run(ctx, l, batch) })
+		f := l.logs.AddFeeder(id, func(ctx context.Context, batch []store.LogEntry) error {
+			defer p.workMeter.ran(p.workMeter.now())
+			return c.run(ctx, l, batch)
+		})
 		p.office.declareConsumerJob(id.Name)
 		p.office.spawn(func() { f.Run(p.office.context) })
 	}

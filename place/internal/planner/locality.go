@@ -15,6 +15,8 @@ type Locality struct {
 	Group func(shard int) uint64 // by the index among the tree's children
 	// Holders are the usable nodes that should have a replica of each Raft group, its leader first.
 	Holders map[uint64][]banyan.Atom
+	// Gatherer is the node that leads all groups, and should hold all shards. It is "" while the cluster is spread.
+	Gatherer banyan.Atom
 	// Degraded says that a node which should have replicas is missing. It may soon be back, or be replaced.
 	Degraded bool
 }

@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package gather
+
+import "time"
+
+// Sample is what a node has measured since its last sample.
+type Sample struct {
+	Period time.Duration
+	// Nodes is the size of the cluster, or 0 unless any of its nodes could stand in for all others.
+	Nodes    int
+	Gathered bool
+
+	Commits int
+	// Runs counts the turns of entities, the attempts of jobs and the batches of consumers that have ended.
+	Runs    int
+	RunTime time.Duration // of all of them
+	// Lasting says that a move could have interrupted some work: a long run, or a deferred reply.
+	Lasting bool
+
+	CPU     float64 // the used part of the node's cores
+	Pressed bool    // new work waits for a CPU
+	Memory  float64 // the used part of the node's budget
+	Awake   int     // entities
+}
+
+// Injected is a node-local value. In tests it edits each sample. Without it, a node in virtual time never agrees.
+type Injected func(*Sample)
+
+// LongRun is the time from which a run counts as lasting.
+const LongRun = 500 * time.Millisecond
+
+const (
+	// minCommits, per second and node, is where writes begin to meet. Below it, gathering saves less than a tenth.
+	minCommits = 50
+	// maxMeanRun keeps programs spread whose own code is a large part of their work: a burst of it needs all nodes at
+	// once. The same holds for code that waits, since it may wait for something that each node has.
+	maxMeanRun = 200 * time.Microsecond
+
+	// The node that gathers uses up to 1.5 times the CPU that it did before, since its rounds get larger and not more.
+	maxCPU       = 0.6
+	maxCPUBefore = 0.3
+	// maxMemory is well below the part at which entities are evicted.
+	maxMemory = 0.375
+	// maxAwake bounds the time to spread, and the entities that a failure of the one node restarts.
+	maxAwake = 10_000
+	// maxFillBefore is the part of these two limits that the whole cluster may need before it gathers.
+	maxFillBefore = 0.8
+
+	// calmTime is how long every sample must be in favor.
+	calmTime = 20 * time.Second
+	// After a gathering has ended, a node refuses the next for minRest, and each time for twice as long.
+	minRest, maxRest = 10 * time.Minute, 6 * time.Hour
+	// lastingRest is how long a node refuses after lasting work.
+	lastingRest = time.Hour
+)
+
+// Consent is the decision of one node. The zero value is that of a node that has just started.
+type Consent struct {
+	given    bool
+	gathered bool          // the cluster was, in the last sample
+	calm     time.Duration // how long the samples have been in favor
+	rest     time.Duration // how much longer it refuses
+	lastRest time.Duration // the rest after the last gathering
+}
+
+// Given reports whether the node agrees.
+func (c *Consent) Given() bool { return c.given }
+
+// Look takes the next sample. If that makes the node end a gathering, it returns why.
+func (c *Consent) Look(s Sample) (reason string) {
+	c.rest = max(c.rest-s.Period, 0)
+	if s.Lasting {
+		c.rest = max(c.rest, lastingRest)
+	}
+	switch {
+	case s.Gathered && c.given:
+		// Only a limit ends it. Neither a pause nor lasting work does, which a move would only disturb.
+		c.gathered = true
+		reason = s.limit()
+		if reason != "" {
+			c.withdraw()
+		}
+	case c.gathered: // another node has ended it
+		c.withdraw()
+	case c.rest == 0 && s.inFavor():
+		c.calm += s.Period
+		c.given = c.calm >= calmTime
+	default:
+		c.given, c.calm = false, 0
+	}
+	return reason
+}
+
+func (c *Consent) withdraw() {
+	lastRest := min(max(2*c.lastRest, minRest), maxRest)
+	*c = Consent{rest: max(c.rest, lastRest), lastRest: lastRest}
+}
+
+// inFavor reports whether gathering would help, and one node could do the work if the others have as much as this one.
+func (s Sample) inFavor() bool {
+	fill := max(s.Memory/maxMemory, float64(s.Awake)/maxAwake) * float64(s.Nodes)
+	helps := float64(s.Commits) >= minCommits*s.Period.Seconds() && s.RunTime <= maxMeanRun*time.Duration(s.Runs)
+	return helps && s.limit() == "" && s.CPU <= maxCPUBefore && fill <= maxFillBefore
+}
+
+// limit returns why the cluster must not be gathered, or "".
+func (s Sample) limit() string {
+	switch {
+	case s.Nodes == 0:
+		return "the nodes are changing"
+	case s.CPU > maxCPU || s.Pressed:
+		return "this node needs more CPU"
+	case s.Memory > maxMemory:
+		return "this node needs more memory"
+	case s.Awake > maxAwake:
+		return "many entities are awake"
+	}
+	return ""
+}
