@@ -185,4 +185,46 @@ func TestProfileRowFormat(t *testing.T) {
 	if want := (profileRow{RAM: 7, Zone: "east", Copies: 3, Machine: "host-1"}); row != want {
 		t.Errorf("decoded %+v, want %+v", row, want)
 	}
+	sample, err = os.ReadFile("testdata/profile-gathers.etf")
+	noError(t, err)
+	noError(t, etf.Unmarshal(sample, &row))
+	if !row.Gathers || row.RAM != 8 {
+		t.Errorf("decoded %+v", row)
+	}
+}
+
+func TestWhoGathers(t *testing.T) {
+	for _, c := range []struct {
+		name, machines string
+		copies         int
+		second         func(*nodeRow, *profileRow) // edits the second node
+		want           bool
+	}{
+		{"three", "abc", 3, nil, true},
+		{"five", "abcde", 5, nil, true},
+		{"one", "a", 3, nil, false},
+		{"one of two learns", "ab", 3, nil, false},
+		{"one of four learns", "abcd", 5, nil, false},
+		{"more nodes than copies", "abcde", 3, nil, false},
+		{"one disagrees", "abc", 3, func(_ *nodeRow, p *profileRow) { p.Gathers = false }, false},
+		{"one stops", "abc", 3, func(_ *nodeRow, p *profileRow) { p.Phase = stopping }, false},
+		{"one is dead", "abc", 3, func(n *nodeRow, _ *profileRow) { n.state = placement.Dead }, false},
+		{"one has restarted", "abc", 3, func(n *nodeRow, _ *profileRow) { n.ram++ }, false},
+		{"one of four is gone", "abcd", 3, func(n *nodeRow, _ *profileRow) { n.state = placement.Gone }, true},
+	} {
+		r := rosterOn(c.machines, c.copies, func(n *nodeRow, p *profileRow) {
+			p.Gathers = true
+			if n.number == 2 && c.second != nil {
+				c.second(n, p)
+			}
+		})
+		if got := r.gatherer.number == 1; got != c.want {
+			t.Errorf("%s: node %d gathers", c.name, r.gatherer.number)
+		}
+		for group, holders := range r.holders() {
+			if c.want && (r.homes[group] != 1 || len(holders) != r.equals) {
+				t.Errorf("%s: group %d has the home %d and %d replicas", c.name, group, r.homes[group], len(holders))
+			}
+		}
+	}
 }

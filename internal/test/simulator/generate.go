@@ -105,6 +105,7 @@ func Generate(seed uint64) *Scenario {
 	g.addReleases()
 	s.Members = g.oneIn(2)
 	g.addStoredCasts()
+	g.addGatherings()
 	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	return s
 }

@@ -25,7 +25,8 @@ func (g *generator) addActions() {
 	if !g.oneIn(3) {
 		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
 		choices = slices.DeleteFunc(append(slices.Sorted(maps.Keys(faults)), weighted...), func(name string) bool {
-			return g.scenario.lacks(name) || slices.Contains(engineActions, name) || name == distantFault
+			return g.scenario.lacks(name) || slices.Contains(engineActions, name) || name == distantFault ||
+				name == gatherFault
 		})
 		g.addSome(plan, choices, 1+g.random.IntN(5))
 	}
@@ -143,6 +144,18 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 		a.N = g.random.IntN(100)
 	}
 	return true
+}
+
+// addGatherings moves all leaders and shards to one node and back, amid the other actions.
+func (g *generator) addGatherings() {
+	if g.scenario.lacks(gatherFault) || !g.oneIn(3) {
+		return
+	}
+	for range 1 + g.random.IntN(2) {
+		at, _ := g.moment()
+		at = max(at-g.between(0, 4*second), 0) // the nodes take a moment to agree
+		g.addAction(at, &Action{Do: gatherFault, For: pick(g, 2*second, 6*second, 15*second, 40*second)})
+	}
 }
 
 // addDistantBackup adds a backup between distant nodes: in some seeds amid the other faults, and in others after them.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/gather"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
@@ -108,6 +109,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 		return nil, err
 	}
 	nodelocal.Set(s.Node, w.scenario.Limits)
+	nodelocal.Set[gather.Injected](s.Node, w.editSample)
 	nodelocal.Set(s.Node, &placehook.Builds{HidesAll: true})
 	n.machine = w.machine(n.number)
 	n.ctx, n.cancel = context.WithCancel(s.Node.Context(context.Background()))

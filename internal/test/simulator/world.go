@@ -53,6 +53,8 @@ type world struct {
 	server   *memengine.Server // nil without Scenario.Engine
 	trace    io.Writer         // or nil
 	shifting atomic.Bool       // some clocks are wrong
+	// gatherings counts the actions that want the cluster gathered.
+	gatherings atomic.Int64
 	// rollout holds a value while the operator takes nodes down.
 	rollout chan struct{}
 	// hangs is done when the executions that hang are to return.
