@@ -248,11 +248,17 @@ func (p *Self) life() *lifeContext {
 	return r.life
 }
 
+// hostingGate is a gate that wants to know of its server's goroutines, which a move of the server would cancel.
+type hostingGate interface{ GoroutineStarted() }
+
 // Go starts a goroutine that belongs to the process: a panic or an error in it ends the process with that reason, and
 // nothing else. Its ctx is the process's lifetime, with the values that the current message has carried.
 func (p *Self) Go(fn func(ctx context.Context) error) {
 	if !p.detach() {
 		return
+	}
+	if g, ok := p.gate().(hostingGate); ok {
+		g.GoroutineStarted()
 	}
 	carried, _ := carry.From(p) // too large only if an interceptor has made it so
 	ctx := carried.Into(p.ownedLife())

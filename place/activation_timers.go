@@ -30,6 +30,9 @@ func (list timerChanges) pairReplacements() {
 
 // HoldTimer implements turn.Gate. A constructor has nothing to roll back: if it fails, the process exits.
 func (a *activation) HoldTimer(c turn.TimerChange) bool {
+	if a.turn != 1 { // the constructor starts its timers again after a move
+		a.noteLastingWork()
+	}
 	if !a.d.saving.gated() || !a.open || a.turn == 1 || a.standIn != nil {
 		return false
 	}

@@ -42,6 +42,16 @@ func (m *workMeter) ran(began time.Duration) {
 	}
 }
 
+// noteLastingWork reports work that outlasts a turn, and that a move would end. Any goroutine may call it.
+func (a *activation) noteLastingWork() {
+	if a.kind != nil && a.kind.space != nil { // no other process moves for a gathering
+		a.tenure.p.workMeter.lasting.Store(true)
+	}
+}
+
+// GoroutineStarted is called by Self.Go.
+func (a *activation) GoroutineStarted() { a.noteLastingWork() }
+
 // considerGathering tells the database whether this node agrees to gather, until ctx is done.
 func (p *Placer) considerGathering(ctx context.Context) {
 	defer p.store.AgreeToGather(false)

@@ -232,7 +232,7 @@ func (a *activation) Defer(deadline time.Time) (turn uint64, reclaimable bool) {
 		d.record = record.(*replyRecord)
 	}
 	a.defers.Store(true)
-	a.tenure.p.workMeter.lasting.Store(true)
+	a.noteLastingWork()
 	a.tenure.owed.add(a, a.turn, d)
 	return a.turn, w.writingCall != "" && a.cause.Load().isProbe()
 }

@@ -43,6 +43,7 @@ const (
 type config struct {
 	rounds     int
 	duration   time.Duration // measured time per row, side and round
+	leadIn     time.Duration // of a light load on Banyan nodes, before the first row
 	workloads  []workload
 	sides      []side
 	scales     []scale       // run instead of the rows
@@ -106,6 +107,8 @@ func parseFlags(args []string) (cfg config, err error) {
 	flags := flag.NewFlagSet("service", flag.ExitOnError)
 	flags.IntVar(&cfg.rounds, "rounds", 3, "number of rounds")
 	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round; 3s with -scaling, 10s with -mixed")
+	flags.DurationVar(&cfg.leadIn, "lead-in", 26*time.Second, "time at 300 writes a second before the rows, in which "+
+		"Banyan nodes may gather")
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
 	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")

@@ -86,6 +86,13 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 			return err
 		}
 	}
+	if s.name != "postgres" && cfg.leadIn > 0 && cfg.workloads[0].op != opWorkflow {
+		light := workload{name: "lead-in", op: opIncrement, keys: 1000, clients: 15, perSecond: 300}
+		m, err := measure(ctx, d, light, cfg.leadIn, "")
+		if err := errors.Join(err, m.failures.first); err != nil {
+			return fmt.Errorf("%s: %w%s", light.name, err, d.Logs(logTailLines))
+		}
+	}
 	for _, w := range cfg.workloads {
 		var profilePrefix string
 		if s.profiled && cfg.profileDir != "" {

@@ -73,13 +73,13 @@ type workload struct {
 // workloads run in this order. The rows that use a new key for every request come last, because they leave many
 // entities behind.
 var workloads = []workload{
+	{name: "steady-300", op: opIncrement, keys: 1000, clients: 15, perSecond: 300},
 	{name: "increment-1", op: opIncrement, keys: 1000, clients: 1},
 	{name: "increment-16", op: opIncrement, keys: 1000, clients: 16},
 	{name: "increment-64", op: opIncrement, keys: 1000, clients: 64},
 	{name: "increment-256", op: opIncrement, keys: 1000, clients: 256},
 	{name: "snapshot-1", op: opIncrement, keys: 1000, clients: 1, snapshot: true},
 	{name: "snapshot-64", op: opIncrement, keys: 1000, clients: 64, snapshot: true},
-	{name: "steady-300", op: opIncrement, keys: 1000, clients: 15, perSecond: 300},
 	{name: "hot-key", op: opIncrement, keys: 1, clients: 64},
 	{name: "read-existing", op: opRead, keys: 1000, clients: 64},
 	{name: "once-64", op: opOnce, keys: 1000, clients: 64},

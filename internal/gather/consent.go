@@ -15,7 +15,7 @@ type Sample struct {
 	// Runs counts the turns of entities, the attempts of jobs and the batches of consumers that have ended.
 	Runs    int
 	RunTime time.Duration // of all of them
-	// Lasting says that a move could have interrupted some work: a long run, or a deferred reply.
+	// Lasting says that a move could have interrupted some work: a long run, a deferred reply, a goroutine or a timer.
 	Lasting bool
 
 	CPU     float64 // the used part of the node's cores

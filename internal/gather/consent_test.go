@@ -17,7 +17,8 @@ var light = Sample{
 // timeToConsent returns how long a node takes to agree, or 0 if it does not within a day.
 func timeToConsent(c *Consent, s Sample) time.Duration {
 	for t := s.Period; t < 24*time.Hour; t += s.Period {
-		if c.Look(s); c.Given() {
+		c.Look(s)
+		if c.Given() {
 			return t
 		}
 	}

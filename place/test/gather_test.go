@@ -182,6 +182,14 @@ func TestLastingWorkKeepsAClusterSpread(t *testing.T) {
 			pass(time.Second)
 			return nil
 		},
+		"a goroutine": func(_ *purse, self *banyan.Self) error {
+			self.Go(func(context.Context) error { return nil })
+			return nil
+		},
+		"a timer": func(_ *purse, self *banyan.Self) error {
+			self.SendAfter(time.Hour, "ring")
+			return nil
+		},
 		"a deferred reply": func(_ *purse, self *banyan.Self) error {
 			return banyan.Defer[purseView](self).Reply(purseView{})
 		},
