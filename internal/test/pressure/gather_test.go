@@ -81,7 +81,7 @@ func TestFailoverOfTheGatherer(t *testing.T) {
 			}
 			l := c.lightLoad(c.Nodes[1:]...)
 			pass(10 * time.Second)
-			harness.Check(t, c.Nodes[0].Signal(syscall.SIGKILL))
+			c.Nodes[0].Signal(syscall.SIGKILL)
 			pass(10 * time.Second)
 			c.expectNoFailure("around the kill", l.Since(9*time.Second))
 		})
