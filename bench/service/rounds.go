@@ -86,7 +86,7 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 			return err
 		}
 	}
-	if s.name != "postgres" && cfg.leadIn > 0 && cfg.workloads[0].op != opWorkflow {
+	if s.name == "banyan" && cfg.leadIn > 0 && cfg.workloads[0].op != opWorkflow {
 		light := workload{name: "lead-in", op: opIncrement, keys: 1000, clients: 15, perSecond: 300}
 		m, err := measure(ctx, d, light, cfg.leadIn, "")
 		if err := errors.Join(err, m.failures.first); err != nil {
