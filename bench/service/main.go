@@ -7,6 +7,7 @@
 //	go run -C bench ./service -only hot -rounds 1   # one row
 //	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
 //	go run -C bench ./service -before /tmp/old-service          # and another build of this program
+//	go run -C bench ./service -alternate -rounds 15 -for 500ms   # steadier on a shared machine
 //	go run -C bench ./service -sides banyan -quota 40            # with 40 % of a core for each node
 //	go run -C bench ./service -on-postgres 3        # three nodes on postgres.Backend, against plain Go
 //	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
@@ -44,6 +45,7 @@ type config struct {
 	rounds     int
 	duration   time.Duration // measured time per row, side and round
 	leadIn     time.Duration // of a light load on Banyan nodes, before the first row
+	alternate  bool
 	workloads  []workload
 	sides      []side
 	scales     []scale       // run instead of the rows
@@ -95,7 +97,11 @@ func run(args []string) error {
 	if cfg.scales != nil {
 		return runScales(ctx, cfg)
 	}
-	results, err := runRounds(ctx, cfg)
+	runRows := runRounds
+	if cfg.alternate {
+		runRows = runAlternating
+	}
+	results, err := runRows(ctx, cfg)
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -109,6 +115,7 @@ func parseFlags(args []string) (cfg config, err error) {
 	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round; 3s with -scaling, 10s with -mixed")
 	flags.DurationVar(&cfg.leadIn, "lead-in", 26*time.Second, "time at 300 writes a second before the rows, in which "+
 		"Banyan nodes may gather")
+	flags.BoolVar(&cfg.alternate, "alternate", false, "keep all sides running, and alternate them within each row")
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
 	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")
@@ -149,6 +156,8 @@ func parseFlags(args []string) (cfg config, err error) {
 		return cfg, errors.New("-quota needs -scaling, or -sides banyan without -on-postgres and -nodes")
 	case *before != "" && (cfg.scaling.enabled || cfg.mixed.enabled || *nodes != "" || *onPostgres > 0):
 		return cfg, errors.New("-before cannot be combined with -scaling, -mixed, -nodes or -on-postgres")
+	case cfg.alternate && (cfg.scaling.enabled || cfg.mixed.enabled || *nodes != "" || cfg.profileDir != ""):
+		return cfg, errors.New("-alternate cannot be combined with -scaling, -mixed, -nodes or -cpuprofile")
 	case *onPostgres < 0 || *onPostgres > 0 && *nodes != "":
 		return cfg, errors.New("-on-postgres takes a positive number, and cannot be combined with -nodes")
 	case *sides == "postgres" && cfg.profileDir != "":
@@ -183,7 +192,7 @@ func parseFlags(args []string) (cfg config, err error) {
 	}
 	var names []string
 	for _, w := range workloads {
-		if w.snapshot && *onPostgres == 0 {
+		if w.snapshot && *onPostgres == 0 || w.op == opWorkflow && cfg.alternate { // these need a deployment of their own
 			continue
 		}
 		names = append(names, w.name)

@@ -9,12 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
-	"time"
 )
-
-// maxWarmUp is how long a row runs before it is measured, unless the measured time is shorter.
-const maxWarmUp = 500 * time.Millisecond
 
 // A side is one implementation of the service.
 type side struct {
@@ -63,35 +58,10 @@ func runSide(ctx context.Context, cfg config, s side, round int, all results) er
 
 // runDeployment starts a side with empty storage, runs the rows of cfg on it, and stops it.
 func runDeployment(ctx context.Context, cfg config, s side, round int, all results) (err error) {
-	d, err := newDeployment(s.name)
+	d, stop, err := deploy(ctx, cfg, s)
+	defer func() { err = errors.Join(err, stop()) }()
 	if err != nil {
 		return err
-	}
-	var limited machines
-	defer func() { err = errors.Join(err, limited.lift(), d.Close(), limited.remove()) }()
-	d.program = s.program
-	if cfg.workloads[0].op == opWorkflow {
-		d.env = []string{workflowsVariable + "=1"}
-	}
-	if err := s.start(ctx, d); err != nil {
-		return fmt.Errorf("start: %w%s", err, d.Logs(logTailLines))
-	}
-	if cfg.quota > 0 {
-		for _, node := range d.Running() {
-			if err := limited.add(node); err != nil {
-				return err
-			}
-		}
-		if err := limited.limit(cfg.quota); err != nil {
-			return err
-		}
-	}
-	if s.name == "banyan" && cfg.leadIn > 0 && cfg.workloads[0].op != opWorkflow {
-		light := workload{name: "lead-in", op: opIncrement, keys: 1000, clients: 15, perSecond: 300}
-		m, err := measure(ctx, d, light, cfg.leadIn, "")
-		if err := errors.Join(err, m.failures.first); err != nil {
-			return fmt.Errorf("%s: %w%s", light.name, err, d.Logs(logTailLines))
-		}
 	}
 	for _, w := range cfg.workloads {
 		var profilePrefix string
@@ -109,100 +79,87 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 	return nil
 }
 
-// measure runs one row: it creates the keys, warms up, measures, and checks the final counts. Errors of all four
-// phases count against the row.
-func measure(
-	ctx context.Context, d *deployment, w workload, duration time.Duration, profilePrefix string,
-) (measurement, error) {
-	m := measurement{failures: new(failures), jobs: w.op.jobs()}
-	keys := newLedger(w)
-	load := newLoad(d.addrs, w.clients, m.failures)
-	defer load.close()
-	load.perSecond = w.perSecond
-	bulk := newLoad(d.addrs, bulkClients, m.failures)
-	defer bulk.close()
-	next := func(c *client) error { return keys.request(c, w.op, keys.pick()) }
-
-	if !w.filled {
-		bulk.each(ctx, w.keys, func(c *client, key int) error { return keys.request(c, opIncrement, key) })
+// deploy starts a side with empty storage, and prepares it for the rows of cfg. Call stop also after an error.
+func deploy(ctx context.Context, cfg config, s side) (d *deployment, stop func() error, err error) {
+	d, err = newDeployment(s.name)
+	if err != nil {
+		return nil, func() error { return nil }, err
 	}
-	settle := func() {}
-	if w.op == opTransfer {
-		bulk.each(ctx, receivers, func(c *client, i int) error { _, err := c.do(opIncrement, receiverKey(i)); return err })
-		settle = func() {
-			for _, c := range bulk.clients[:len(d.addrs)] {
-				if _, err := c.do(opSettle, "all"); err != nil {
-					m.failures.add(err)
-				}
+	var limited machines
+	stop = func() error { return errors.Join(limited.lift(), d.Close(), limited.remove()) }
+	d.program = s.program
+	if cfg.workloads[0].op == opWorkflow {
+		d.env = []string{workflowsVariable + "=1"}
+	}
+	if err := s.start(ctx, d); err != nil {
+		return d, stop, fmt.Errorf("start: %w%s", err, d.Logs(logTailLines))
+	}
+	if cfg.quota > 0 {
+		for _, node := range d.Running() {
+			if err := limited.add(node); err != nil {
+				return d, stop, err
 			}
 		}
-	}
-	if w.op.jobs() > 0 {
-		if err := controlJobs(ctx, d.addrs, "start"); err != nil {
-			return m, err
-		}
-		settle = func() {
-			if err := waitForJobs(ctx, d.addrs, keys.jobs.load(), jobStallTimeout); err != nil {
-				m.failures.add(err)
-			}
+		if err := limited.limit(cfg.quota); err != nil {
+			return d, stop, err
 		}
 	}
-	if w.snapshot {
-		release, err := holdSnapshot(ctx, d.databaseURL)
-		if err != nil {
-			return m, fmt.Errorf("hold a snapshot: %w", err)
+	if s.name == "banyan" && cfg.leadIn > 0 && cfg.workloads[0].op != opWorkflow {
+		light := workload{name: "lead-in", op: opIncrement, keys: 1000, clients: 15, perSecond: 300}
+		m, err := measure(ctx, d, light, cfg.leadIn, "")
+		if err := errors.Join(err, m.failures.first); err != nil {
+			return d, stop, fmt.Errorf("%s: %w%s", light.name, err, d.Logs(logTailLines))
 		}
-		defer release()
 	}
-	load.runFor(ctx, min(duration, maxWarmUp), next)
-	settle()
+	return d, stop, nil
+}
 
-	if profilePrefix != "" {
-		if err := startProfiles(ctx, d.addrs); err != nil {
-			return m, err
+// runAlternating keeps all sides running, and lets them take turns at each row. Short turns cancel the changes in the
+// speed of a shared machine, but one side's background work may fall into another's turn.
+func runAlternating(ctx context.Context, cfg config) (all results, err error) {
+	all = results{}
+	var deployments []*deployment
+	for _, s := range cfg.sides {
+		d, stop, startErr := deploy(ctx, cfg, s)
+		defer func() { err = errors.Join(err, stop()) }()
+		if startErr != nil {
+			return all, fmt.Errorf("%s: %w", s.name, startErr)
+		}
+		deployments = append(deployments, d)
+	}
+	for _, w := range cfg.workloads {
+		if err := alternate(ctx, cfg, deployments, w, all); err != nil {
+			return all, fmt.Errorf("%s: %w", w.name, err)
 		}
 	}
-	countsBefore, err := d.counts(ctx)
-	if err != nil {
-		return m, err
-	}
-	cpuBefore, start := d.cpuTime(), time.Now()
-	latencies := load.runFor(ctx, duration, next)
-	settle() // a transfer counts when both sides have been applied, and a job when it has run
-	elapsed, cpu := time.Since(start), d.cpuTime()-cpuBefore
-	countsAfter, err := d.counts(ctx)
-	if err != nil {
-		return m, err
-	}
-	m.counts = counts{}.plus(1/float64(m.units(len(latencies))), countsAfter.plus(-1, countsBefore))
-	if profilePrefix != "" {
-		if err := saveProfiles(ctx, d.addrs, profilePrefix); err != nil {
-			return m, err
-		}
-	}
-	m.summarize(latencies, elapsed, cpu)
+	return all, nil
+}
 
-	if w.op.jobs() > 0 {
-		if err := controlJobs(ctx, d.addrs, "stop"); err != nil {
-			return m, err
-		}
-	}
-	if w.op == opWorkflow {
-		bulk.each(ctx, int(keys.nextKey.Load()), func(c *client, key int) error {
-			return keys.request(c, opWorkflowResult, key)
-		})
-	}
-	m.acknowledged, m.counted = keys.audit(ctx, bulk)
-	if w.op == opTransfer {
-		var received atomic.Int64
-		bulk.each(ctx, receivers, func(c *client, i int) error {
-			value, err := c.do(opRead, receiverKey(i))
-			received.Add(value - 1)
+func alternate(ctx context.Context, cfg config, deployments []*deployment, w workload, all results) error {
+	var rows []*row
+	for _, d := range deployments {
+		r := newRow(d, w)
+		defer r.close()
+		if err := r.prepare(ctx, cfg.duration); err != nil {
 			return err
-		})
-		if sent := m.counted - int64(w.keys); received.Load() != sent {
-			m.failures.add(fmt.Errorf("%d transfers were sent, and %d received", sent, received.Load()))
+		}
+		rows = append(rows, r)
+	}
+	for round := range cfg.rounds {
+		for turn := range rows {
+			i := (round + turn) % len(rows)
+			m, err := rows[i].measure(ctx, cfg.duration, "")
+			if err == nil && round == cfg.rounds-1 {
+				err = rows[i].audit(ctx, &m)
+			} else {
+				m.failures = new(failures) // the last round has those of all
+			}
+			if err := errors.Join(err, rows[i].d.Crashed(), ctx.Err()); err != nil {
+				return fmt.Errorf("%s: %w%s", cfg.sides[i].name, err, rows[i].d.Logs(logTailLines))
+			}
+			at := cell{w.name, cfg.sides[i].name}
+			all[at] = append(all[at], m)
 		}
 	}
-	return m, nil
+	return nil
 }
