@@ -47,7 +47,7 @@ const (
 	// maxFillBefore is the part of these two limits that the whole cluster may need before it gathers.
 	maxFillBefore = 0.8
 
-	// calmTime is how long every sample must be in favor.
+	// calmTime is the window over which the load is judged. The node must have room in each of its samples.
 	calmTime = 20 * time.Second
 	// After a gathering has ended, a node refuses the next for minRest, and each time for twice as long.
 	minRest, maxRest = 10 * time.Minute, 6 * time.Hour
@@ -58,10 +58,25 @@ const (
 // Consent is the decision of one node. The zero value is that of a node that has just started.
 type Consent struct {
 	given    bool
-	gathered bool          // the cluster was, in the last sample
-	calm     time.Duration // how long the samples have been in favor
+	gathered bool // the cluster was, in the last sample
+	window   window
 	rest     time.Duration // how much longer it refuses
 	lastRest time.Duration // the rest after the last gathering
+}
+
+// window sums up samples, since a single one varies with each burst of requests and each pause of the program.
+type window struct {
+	length, runTime time.Duration
+	commits, runs   int
+}
+
+func (w window) add(s Sample) window {
+	return window{w.length + s.Period, w.runTime + s.RunTime, w.commits + s.Commits, w.runs + s.Runs}
+}
+
+// gains reports whether gathering would help.
+func (w window) gains() bool {
+	return float64(w.commits) >= minCommits*w.length.Seconds() && w.runTime <= maxMeanRun*time.Duration(w.runs)
 }
 
 // Given reports whether the node agrees.
@@ -83,11 +98,13 @@ func (c *Consent) Look(s Sample) (reason string) {
 		}
 	case c.gathered: // another node has ended it
 		c.withdraw()
-	case c.rest == 0 && s.inFavor():
-		c.calm += s.Period
-		c.given = c.calm >= calmTime
+	case c.rest == 0 && s.hasRoom():
+		c.window = c.window.add(s)
+		if c.window.length >= calmTime {
+			c.given, c.window = c.window.gains(), window{}
+		}
 	default:
-		c.given, c.calm = false, 0
+		c.given, c.window = false, window{}
 	}
 	return reason
 }
@@ -97,11 +114,10 @@ func (c *Consent) withdraw() {
 	*c = Consent{rest: max(c.rest, lastRest), lastRest: lastRest}
 }
 
-// inFavor reports whether gathering would help, and one node could do the work if the others have as much as this one.
-func (s Sample) inFavor() bool {
+// hasRoom reports whether one node could do all the work, if the others have as much as this one.
+func (s Sample) hasRoom() bool {
 	fill := max(s.Memory/maxMemory, float64(s.Awake)/maxAwake) * float64(s.Nodes)
-	helps := float64(s.Commits) >= minCommits*s.Period.Seconds() && s.RunTime <= maxMeanRun*time.Duration(s.Runs)
-	return helps && s.limit() == "" && s.CPU <= maxCPUBefore && fill <= maxFillBefore
+	return s.limit() == "" && s.CPU <= maxCPUBefore && fill <= maxFillBefore
 }
 
 // limit returns why the cluster must not be gathered, or "".

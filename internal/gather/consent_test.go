@@ -48,6 +48,20 @@ func TestWhatKeepsAClusterSpread(t *testing.T) {
 	}
 }
 
+func TestOneSlowSecondDoesNotDelayConsent(t *testing.T) {
+	var c Consent
+	for second := range int(calmTime / time.Second) {
+		s := light
+		if second%7 == 0 {
+			s.Commits, s.RunTime = 10, 50*time.Millisecond
+		}
+		c.Look(s)
+	}
+	if !c.Given() {
+		t.Error("it does not agree")
+	}
+}
+
 func TestOnlyALimitEndsAGathering(t *testing.T) {
 	for want, edit := range map[string]func(*Sample){
 		"":                            func(s *Sample) { s.Commits, s.Lasting, s.CPU = 0, true, 0.5 },
