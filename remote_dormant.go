@@ -87,6 +87,14 @@ func (c *heldCall) Return() {
 	}
 }
 
+// entangled implements internals.Entangled.
+func (p *Self) entangled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.ext
+	return r != nil && (r.exposed || len(r.names) > 1 || len(r.links)+len(r.monitors)+len(r.nodes) > 0)
+}
+
 // inert implements turn.Runtime.Inert.
 func (p *Self) inert() bool {
 	if _, terminates := p.state.(Terminator); terminates || p.behaved || p.sent > 0 {

@@ -192,6 +192,9 @@ func (a *activation) Enter() error {
 	a.open, a.turn = true, 1
 	a.mu.Unlock()
 	hooks.TakeExposed(a.self) // only what the user's code does counts
+	if a.kind != nil && a.standIn == nil {
+		a.turnBegan = a.tenure.p.workMeter.now()
+	}
 	switch {
 	case err != nil:
 		return withoutCrash(err)

@@ -30,9 +30,7 @@ func (list timerChanges) pairReplacements() {
 
 // HoldTimer implements turn.Gate. A constructor has nothing to roll back: if it fails, the process exits.
 func (a *activation) HoldTimer(c turn.TimerChange) bool {
-	if a.turn != 1 { // the constructor starts its timers again after a move
-		a.noteLastingWork()
-	}
+	a.noteLastingWork() // also in a constructor: after a move, only a message runs that again
 	if !a.d.saving.gated() || !a.open || a.turn == 1 || a.standIn != nil {
 		return false
 	}

@@ -6,9 +6,11 @@ import (
 	"context"
 	"runtime"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/bubble"
 	"github.com/banyan-go/banyan/internal/cpu"
@@ -19,7 +21,16 @@ import (
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
-const gatherPoll = time.Second
+func init() {
+	banyan.RegisterCall[pinShards]("%banyan_place_pin")
+	banyan.RegisterType[pinnedShard]()
+}
+
+const (
+	gatherPoll = time.Second
+	// pinTime is how long after a gathering a node still pins shards. It exceeds the time to spread.
+	pinTime = time.Minute
+)
 
 // workMeter counts the runs of the program's own code since the last sample. It is safe for concurrent use.
 type workMeter struct {
@@ -45,6 +56,7 @@ func (m *workMeter) ran(began time.Duration) {
 // noteLastingWork reports work that outlasts a turn, and that a move would end. Any goroutine may call it.
 func (a *activation) noteLastingWork() {
 	if a.kind != nil && a.kind.space != nil { // no other process moves for a gathering
+		a.tenure.lasting.Store(true)
 		a.tenure.p.workMeter.lasting.Store(true)
 	}
 }
@@ -59,6 +71,7 @@ func (p *Placer) considerGathering(ctx context.Context) {
 		consent  gather.Consent
 		gatherer string
 		meter    cpuMeter
+		pinsLeft time.Duration
 	)
 	clock, log := doze.Of(p.node), logqueue.Of(p.node)
 	for last := clock.Now(); clock.Sleep(ctx, clock.Align(gatherPoll)); {
@@ -78,19 +91,61 @@ func (p *Placer) considerGathering(ctx context.Context) {
 		if edit := nodelocal.Get[gather.Injected](p.node); edit != nil {
 			edit(&s)
 		}
+		pinsLeft = max(pinsLeft-s.Period, 0)
+		if s.Gathered {
+			pinsLeft = pinTime
+		}
+		if pinsLeft > 0 { // first, so that the planners know before they spread
+			p.pinLastingWork(ctx)
+		}
 		if reason := consent.Look(s); reason != "" {
 			log.Info("place: spreading entities over all nodes again", "why", reason)
-		} else if gatherer != was && gatherer == string(p.node.Name()) {
-			log.Info("place: gathering saved entities on this node while the load is low, so that they share commits")
+		} else if gatherer != was && gatherer != "" {
+			log.Info("place: gathering saved entities on one node while the load is low", "on", gatherer)
 		}
 		p.store.AgreeToGather(consent.Given())
 	}
 }
 
+// pinLastingWork asks the planners to leave the shards here in which an entity has begun lasting work.
+func (p *Placer) pinLastingWork(ctx context.Context) {
+	ctx = banyan.Within(p.node.Context(ctx), gatherPoll)
+	for kind, local := range p.kinds {
+		var m pinShards
+		for _, s := range local.running.Range {
+			if t := s.(*shard).tenure; t.lasting.Load() {
+				m.List = append(m.List, pinnedShard{strings.TrimPrefix(t.name, kind.shards.Name()+"/"), t.token.Value()})
+			}
+		}
+		if len(m.List) > 0 {
+			_, _ = banyan.Call(ctx, plannerOf(kind.shards), m) // it is repeated with the next sample
+		}
+	}
+}
+
+// pinShards tells a planner which shards it should not choose for a balance.
+type pinShards struct{ List []pinnedShard }
+
+type pinnedShard struct {
+	Child string
+	Token uint64
+}
+
+// Call pins each shard for as long as it has that token.
+func (m pinShards) Call(pl *treePlanner, _ *banyan.Self) (banyan.Atom, error) {
+	for _, s := range m.List {
+		if c := pl.state.Child(s.Child); c != nil {
+			c.Pinned = s.Token
+		}
+	}
+	return "ok", nil
+}
+
 func (p *Placer) sampleWork() gather.Sample {
-	m := &p.workMeter
+	m, counts := &p.workMeter, p.store.TakeCommitCounts()
 	s := gather.Sample{
-		Commits: p.store.TakeCommitCount(), Runs: int(m.runs.Swap(0)), RunTime: time.Duration(m.took.Swap(0)),
+		Commits: counts.Commits, Rounds: counts.Rounds, RoundTime: counts.RoundTime,
+		Runs: int(m.runs.Swap(0)), RunTime: time.Duration(m.took.Swap(0)),
 		Lasting: m.lasting.Swap(false), Pressed: p.pressure.High(),
 	}
 	if used := m.memory.Load(); used != nil {
@@ -109,7 +164,14 @@ func (p *Placer) membersAreAlike(count int) bool {
 		return false
 	}
 	members := slices.DeleteFunc(slices.Collect(p.cluster.Members()), func(m cluster.Member) bool { return m.State.Over() })
-	differs := func(m cluster.Member) bool { return !m.Usable() || m.Weight != members[0].Weight || m.Capacity != 0 }
+	differs := func(m cluster.Member) bool {
+		for _, k := range p.kinds {
+			if k.space != nil && k.tree.spec.Children[0].Want.Suits(planner.MemberOf(m)) != nil {
+				return true
+			}
+		}
+		return !m.Usable() || m.Weight != members[0].Weight || m.Capacity != 0
+	}
 	return len(members) == count && !slices.ContainsFunc(members, differs) &&
 		planner.Updated(members, p.clock.Now()) == nil
 }

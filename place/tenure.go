@@ -34,6 +34,7 @@ type tenure struct {
 	logbook   *logs.Book
 	registrar *registrar
 	lost      atomic.Bool
+	lasting   atomic.Bool // see noteLastingWork
 
 	linger atomic.Pointer[linger] // nil unless a move has asked for the tenure to end
 	owed   owedReplies

@@ -2,7 +2,10 @@
 
 package gather
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Sample is what a node has measured since its last sample.
 type Sample struct {
@@ -11,11 +14,14 @@ type Sample struct {
 	Nodes    int
 	Gathered bool
 
-	Commits int
-	// Runs counts the turns of entities, the attempts of jobs and the batches of consumers that have ended.
+	Commits   int
+	Rounds    int           // of commits in the groups that the node leads
+	RoundTime time.Duration // of all of them
+	// Runs counts the constructors and turns of entities, the attempts of jobs and the batches of consumers that have ended.
 	Runs    int
 	RunTime time.Duration // of all of them
-	// Lasting says that a move could have interrupted some work: a long run, a deferred reply, a goroutine or a timer.
+	// Lasting says that the program has done work that a move would end, or that needs all nodes: a long run, a
+	// deferred reply, a goroutine, a timer, a subscription, or more jobs than the node may run.
 	Lasting bool
 
 	CPU     float64 // the used part of the node's cores
@@ -36,6 +42,9 @@ const (
 	// maxMeanRun keeps programs spread whose own code is a large part of their work: a burst of it needs all nodes at
 	// once. The same holds for code that waits, since it may wait for something that each node has.
 	maxMeanRun = 200 * time.Microsecond
+	// maxMeanRound keeps a cluster spread in which a node is distant or has a slow disk, and spreads one whose commits
+	// have become the limit.
+	maxMeanRound = 5 * time.Millisecond
 
 	// The node that gathers uses up to 1.5 times the CPU that it did before, since its rounds get larger and not more.
 	maxCPU       = 0.6
@@ -51,14 +60,13 @@ const (
 	calmTime = 20 * time.Second
 	// After a gathering has ended, a node refuses the next for minRest, and each time for twice as long.
 	minRest, maxRest = 10 * time.Minute, 6 * time.Hour
-	// lastingRest is how long a node refuses after lasting work.
-	lastingRest = time.Hour
 )
 
 // Consent is the decision of one node. The zero value is that of a node that has just started.
 type Consent struct {
 	given    bool
 	gathered bool // the cluster was, in the last sample
+	barred   bool // the program has done lasting work, and may again at any time
 	window   window
 	rest     time.Duration // how much longer it refuses
 	lastRest time.Duration // the rest after the last gathering
@@ -66,17 +74,30 @@ type Consent struct {
 
 // window sums up samples, since a single one varies with each burst of requests and each pause of the program.
 type window struct {
-	length, runTime time.Duration
-	commits, runs   int
+	length, roundTime, runTime time.Duration
+	commits, rounds, runs      int
 }
 
-func (w window) add(s Sample) window {
-	return window{w.length + s.Period, w.runTime + s.RunTime, w.commits + s.Commits, w.runs + s.Runs}
+func (w *window) add(s Sample) {
+	w.length += s.Period
+	w.roundTime += s.RoundTime
+	w.runTime += s.RunTime
+	w.commits += s.Commits
+	w.rounds += s.Rounds
+	w.runs += s.Runs
 }
 
-// gains reports whether gathering would help.
-func (w window) gains() bool {
-	return float64(w.commits) >= minCommits*w.length.Seconds() && w.runTime <= maxMeanRun*time.Duration(w.runs)
+// limit returns why the cluster must not be gathered, or "".
+func (w window) limit() string {
+	// The allowance keeps a few slow runs or rounds of an almost idle node from counting as its mean.
+	const allowance = 100 * time.Millisecond
+	switch {
+	case w.runTime > maxMeanRun*time.Duration(w.runs)+allowance:
+		return "handlers or jobs are slow"
+	case w.roundTime > maxMeanRound*time.Duration(w.rounds)+allowance:
+		return "commits are slow"
+	}
+	return ""
 }
 
 // Given reports whether the node agrees.
@@ -85,33 +106,38 @@ func (c *Consent) Given() bool { return c.given }
 // Look takes the next sample. If that makes the node end a gathering, it returns why.
 func (c *Consent) Look(s Sample) (reason string) {
 	c.rest = max(c.rest-s.Period, 0)
-	if s.Lasting {
-		c.rest = max(c.rest, lastingRest)
+	c.barred = c.barred || s.Lasting
+	if gathered := s.Gathered && c.given; gathered != c.gathered {
+		c.gathered, c.window = gathered, window{}
+		if !gathered { // another node has ended it
+			c.withdraw()
+		}
+	}
+	c.window.add(s)
+	w, full := c.window, c.window.length >= calmTime
+	if full {
+		c.window = window{}
 	}
 	switch {
-	case s.Gathered && c.given:
-		// Only a limit ends it. Neither a pause nor lasting work does, which a move would only disturb.
-		c.gathered = true
+	case c.gathered: // it stays so without writes, since a spread would gain nothing
 		reason = s.limit()
+		if full {
+			reason = cmp.Or(reason, w.limit())
+		}
 		if reason != "" {
 			c.withdraw()
 		}
-	case c.gathered: // another node has ended it
-		c.withdraw()
-	case c.rest == 0 && s.hasRoom():
-		c.window = c.window.add(s)
-		if c.window.length >= calmTime {
-			c.given, c.window = c.window.gains(), window{}
-		}
-	default:
+	case c.barred || c.rest > 0 || !s.hasRoom():
 		c.given, c.window = false, window{}
+	case full:
+		c.given = w.limit() == "" && float64(w.commits) >= minCommits*w.length.Seconds()
 	}
 	return reason
 }
 
 func (c *Consent) withdraw() {
-	lastRest := min(max(2*c.lastRest, minRest), maxRest)
-	*c = Consent{rest: max(c.rest, lastRest), lastRest: lastRest}
+	rest := min(max(2*c.lastRest, minRest), maxRest)
+	*c = Consent{barred: c.barred, rest: rest, lastRest: rest}
 }
 
 // hasRoom reports whether one node could do all the work, if the others have as much as this one.
@@ -124,7 +150,9 @@ func (s Sample) hasRoom() bool {
 func (s Sample) limit() string {
 	switch {
 	case s.Nodes == 0:
-		return "the nodes are changing"
+		return "a node joins, leaves or fails"
+	case s.Lasting:
+		return "entities or jobs do lasting work"
 	case s.CPU > maxCPU || s.Pressed:
 		return "this node needs more CPU"
 	case s.Memory > maxMemory:

@@ -32,6 +32,7 @@ func TestWhatKeepsAClusterSpread(t *testing.T) {
 	for name, edit := range map[string]func(*Sample){
 		"few writes":           func(s *Sample) { s.Commits = 20 },
 		"costly handlers":      func(s *Sample) { s.RunTime = 100 * time.Millisecond },
+		"slow commits":         func(s *Sample) { s.Rounds, s.RoundTime = 50, time.Second },
 		"lasting work":         func(s *Sample) { s.Lasting = true },
 		"busy":                 func(s *Sample) { s.CPU = 0.4 },
 		"pressed":              func(s *Sample) { s.Pressed = true },
@@ -62,13 +63,24 @@ func TestOneSlowSecondDoesNotDelayConsent(t *testing.T) {
 	}
 }
 
+func TestLastingWorkIsNotForgotten(t *testing.T) {
+	var c Consent
+	c.Look(Sample{Period: time.Second, Lasting: true})
+	if got := timeToConsent(&c, light); got != 0 {
+		t.Errorf("it agrees after %v", got)
+	}
+}
+
 func TestOnlyALimitEndsAGathering(t *testing.T) {
 	for want, edit := range map[string]func(*Sample){
-		"":                            func(s *Sample) { s.Commits, s.Lasting, s.CPU = 0, true, 0.5 },
-		"the nodes are changing":      func(s *Sample) { s.Nodes = 0 },
-		"this node needs more CPU":    func(s *Sample) { s.CPU = 0.7 },
-		"this node needs more memory": func(s *Sample) { s.Memory = 0.4 },
-		"many entities are awake":     func(s *Sample) { s.Awake = 11_000 },
+		"":                                 func(s *Sample) { s.Commits, s.CPU = 0, 0.5 },
+		"entities or jobs do lasting work": func(s *Sample) { s.Lasting = true },
+		"handlers or jobs are slow":        func(s *Sample) { s.Period, s.RunTime = calmTime, time.Second },
+		"commits are slow":                 func(s *Sample) { s.Period, s.Rounds, s.RoundTime = calmTime, 50, time.Second },
+		"a node joins, leaves or fails":    func(s *Sample) { s.Nodes = 0 },
+		"this node needs more CPU":         func(s *Sample) { s.CPU = 0.7 },
+		"this node needs more memory":      func(s *Sample) { s.Memory = 0.4 },
+		"many entities are awake":          func(s *Sample) { s.Awake = 11_000 },
 	} {
 		var c Consent
 		timeToConsent(&c, light)

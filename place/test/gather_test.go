@@ -4,6 +4,7 @@ package place_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/gather"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -48,6 +50,22 @@ func withGathering(t *testing.T, f func(*gathering), parts ...any) {
 	}, append(parts, g.purses, inject)...)
 }
 
+// plainly runs a script, and returns the cents. The call of a scripted asks for the entity's PID, which is lasting work.
+type plainly struct{ Script scripted }
+
+func (m plainly) Call(p *purse, self *banyan.Self) (int, error) {
+	err := m.Script.Cast(p, self)
+	return p.Cents, err
+}
+
+func init() { banyan.RegisterCall[plainly]("plainly") }
+
+func (g *gathering) run(key string, f script) {
+	g.t.Helper()
+	_, err := banyan.Call(g.On(0), g.purses.Of(key), plainly{do(f)})
+	must(g.t, err)
+}
+
 // write adds to 48 keys each second from node 2. stop fails the test if a call has failed, or was not applied once.
 func (g *gathering) write() (stop func() (longest time.Duration)) {
 	var (
@@ -55,14 +73,14 @@ func (g *gathering) write() (stop func() (longest time.Duration)) {
 		writers sync.WaitGroup
 		longest [48]time.Duration
 	)
-	ctx, add := g.On(2), addCents(1)
+	ctx, add := g.On(2), plainly{addCents(1)}
 	for key := range longest {
 		writers.Go(func() {
 			for want := 1; !stopped.Load(); want++ {
 				began := time.Now()
 				got, err := banyan.Call(ctx, g.purses.Of(fmt.Sprint(key)), add)
-				if err != nil || got.Cents != want {
-					g.t.Errorf("key %d has %d, want %d: %v", key, got.Cents, want, err)
+				if err != nil || got != want {
+					g.t.Errorf("key %d has %d, want %d: %v", key, got, want, err)
 					return
 				}
 				longest[key] = max(longest[key], time.Since(began))
@@ -116,6 +134,11 @@ func TestGatherAndSpreadFailNoCall(t *testing.T) {
 		for key := range 20 {
 			g.must(unsaved.Of(fmt.Sprint(key)), addCents(1))
 		}
+		g.run("ordinary", func(_ *purse, self *banyan.Self) error { // none of this is lasting work
+			_, err := banyan.Call(self, g.purses.Of("called"), plainly{addCents(1)})
+			return errors.Join(err, place.Post(self, g.purses.Of("posted"), addCents(1)),
+				place.Remind(self, "soon", time.Now().Add(time.Second), addCents(1)))
+		})
 		stop := g.write()
 		pass(15 * time.Second)
 		g.expectSpread("at first")
@@ -186,17 +209,18 @@ func TestLastingWorkKeepsAClusterSpread(t *testing.T) {
 			self.Go(func(context.Context) error { return nil })
 			return nil
 		},
+		"a subscription": func(_ *purse, self *banyan.Self) error { return pg.Default.Join(self, "news", self.PID()) },
 		"a timer": func(_ *purse, self *banyan.Self) error {
 			self.SendAfter(time.Hour, "ring")
 			return nil
 		},
 		"a deferred reply": func(_ *purse, self *banyan.Self) error {
-			return banyan.Defer[purseView](self).Reply(purseView{})
+			return banyan.Defer[int](self).Reply(0)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withGathering(t, func(g *gathering) {
-				g.must(g.purses.Of("other"), do(work))
+				g.run("other", work)
 				stop := g.write()
 				pass(30 * time.Second)
 				g.expectSpread("afterwards")
@@ -204,4 +228,110 @@ func TestLastingWorkKeepsAClusterSpread(t *testing.T) {
 			})
 		})
 	}
+}
+
+// ticker counts the ticks of a timer that its constructor has started.
+type ticker struct {
+	Ticks *atomic.Int64 `place:"-"`
+}
+
+func (s *ticker) Info(*banyan.Self, any) error {
+	s.Ticks.Add(1)
+	return nil
+}
+
+type wakeTicker struct{}
+
+func (wakeTicker) Call(*ticker, *banyan.Self) (bool, error) { return true, nil }
+
+func init() { banyan.RegisterCall[wakeTicker]("wake ticker") }
+
+// The first such work can come while the cluster is gathered. It then spreads, around that work.
+func TestLastingWorkSurvivesTheSpread(t *testing.T) {
+	var ticks atomic.Int64
+	tickers := place.Entities("ticker", func(_ context.Context, self *banyan.Self) (*ticker, error) {
+		self.Every(time.Second, "tick")
+		return &ticker{Ticks: &ticks}, nil
+	}, place.Shards(24))
+	withGathering(t, func(g *gathering) {
+		stop := g.write()
+		pass(30 * time.Second)
+		g.expectGathered("before")
+		const keys = 6
+		var replies []<-chan pursed
+		for key := range keys {
+			_, err := banyan.Call(g.On(1), tickers.Of(fmt.Sprint(key)), wakeTicker{})
+			must(t, err)
+			replies = append(replies, g.begin(g.purses.Of(fmt.Sprint("slow", key)), do(func(p *purse, self *banyan.Self) error {
+				p.Cents++
+				reply := banyan.Defer[purseView](self)
+				time.AfterFunc(40*time.Second, func() { _ = reply.Reply(purseView{}) })
+				return nil
+			})))
+		}
+		pass(4 * time.Second)
+		g.expectSpread("with lasting work")
+		for _, reply := range replies {
+			must(t, (<-reply).err)
+		}
+		pass(30 * time.Second)
+		ticks.Store(0)
+		pass(10 * time.Second)
+		if got := ticks.Load(); got != 10*keys {
+			t.Errorf("%d timers have ticked %d times in ten seconds", keys, got)
+		}
+		stop()
+	}, tickers)
+}
+
+func TestWaitingJobsEndAGathering(t *testing.T) {
+	jobs := place.Jobs("slow", func(context.Context, int) error {
+		pass(10 * time.Second)
+		return nil
+	})
+	withGathering(t, func(g *gathering) {
+		stop := g.write()
+		pass(30 * time.Second)
+		stop()
+		g.expectGathered("before")
+		for key := range 20 {
+			g.run(fmt.Sprint(key), func(_ *purse, self *banyan.Self) error { return jobs.Add(self, key) })
+		}
+		pass(4 * time.Second)
+		g.expectSpread("with more jobs than a node may run")
+		pass(20 * time.Second) // the jobs end
+	}, jobs)
+}
+
+func TestDistantNodeDoesNotGather(t *testing.T) {
+	withGathering(t, func(g *gathering) {
+		for _, other := range three[1:] {
+			g.Sim.Delay(three[0], other, 15*time.Millisecond, 15*time.Millisecond)
+		}
+		stop := g.write()
+		pass(45 * time.Second)
+		g.expectSpread("with slow commits")
+		stop()
+	})
+}
+
+func TestNoShardReturnsToTheOldBuild(t *testing.T) {
+	withGathering(t, func(g *gathering) {
+		stop := g.write()
+		pass(30 * time.Second)
+		g.expectGathered("before")
+		stop()
+		next, stopping := place.Entities("purse", newPurse, place.Shards(24)), g.Service(1).Node
+		var update sync.WaitGroup
+		update.Go(func() { must(t, g.Update(1, next)) })
+		<-stopping.Done()
+		pass(3 * time.Second)
+		g.Stop(0)
+		update.Wait()
+		old := g.shards(2, "purse")
+		must(t, g.Update(0, next))
+		if now := g.shards(2, "purse"); now > old {
+			t.Errorf("the old build had %d shards, and has %d", old, now)
+		}
+	})
 }

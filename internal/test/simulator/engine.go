@@ -35,7 +35,7 @@ const (
 var (
 	engineActions = []string{serverDownFault, unreachableFault, lostRepliesFault, slowServerFault, refusalFault,
 		failoverFault, lossyFailoverFault}
-	builtinActions = []string{diskFault, fullDiskFault, replaceDiskCommand, gatherFault}
+	builtinActions = []string{diskFault, fullDiskFault, replaceDiskCommand, gatherCommand}
 )
 
 // lacks reports whether an action does not exist on the store of the scenario.

@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/gather"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/simnet"
 	"github.com/banyan-go/banyan/internal/test/memengine"
@@ -29,7 +27,6 @@ const (
 	fullDiskFault  = "full-disk"
 	pauseFault     = "pause"
 	distantFault   = "distant-nodes"
-	gatherFault    = "gather"
 )
 
 // faults are the actions that nobody has planned. Each applies to a machine, and returns when it is over.
@@ -45,7 +42,6 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"reset":         (*world).resetConnections,
 	"slow-network":  (*world).slowNetwork,
 	distantFault:    (*world).backUpFromAfar,
-	gatherFault:     (*world).gather,
 	diskFault:       (*world).slowDisk,
 	"short-of-cpu":  (*world).raisePressure,
 	fullDiskFault:   (*world).fillDisk,
@@ -254,23 +250,6 @@ func (w *world) raisePressure(m *machine, a *Action) {
 	gauge.Inject([]time.Duration{50, 300, 1000}[a.N%3] * time.Millisecond)
 	sleep(a.For)
 	gauge.Inject(0)
-}
-
-// gather makes all nodes agree to gather for a while, whatever their programs do.
-func (w *world) gather(_ *machine, a *Action) {
-	const spreadTime = 5 * second
-	w.gatherings.Add(1)
-	sleep(a.For)
-	w.gatherings.Add(-1)
-	sleep(spreadTime)
-}
-
-// editSample keeps only what a node has seen of the others. Its period outlasts every rest.
-func (w *world) editSample(s *gather.Sample) {
-	*s = gather.Sample{Period: 24 * time.Hour, Nodes: s.Nodes, Gathered: s.Gathered, Commits: math.MaxInt32}
-	if w.gatherings.Load() == 0 {
-		s.CPU = 1
-	}
 }
 
 func (w *world) fillDisk(m *machine, a *Action) {

@@ -17,6 +17,7 @@ func (g *generator) addActions() {
 	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == restores[1-kept] })
 	choices = slices.DeleteFunc(choices, g.scenario.lacks)
 	choices = slices.DeleteFunc(choices, func(name string) bool { return name == acceptCommand }) // see addAcceptance
+	choices = slices.DeleteFunc(choices, func(name string) bool { return name == gatherCommand }) // see addGatherings
 	// These meet the most features.
 	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart", "inspect"})
 	if !g.oneIn(8) {
@@ -25,8 +26,7 @@ func (g *generator) addActions() {
 	if !g.oneIn(3) {
 		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
 		choices = slices.DeleteFunc(append(slices.Sorted(maps.Keys(faults)), weighted...), func(name string) bool {
-			return g.scenario.lacks(name) || slices.Contains(engineActions, name) || name == distantFault ||
-				name == gatherFault
+			return g.scenario.lacks(name) || slices.Contains(engineActions, name) || name == distantFault
 		})
 		g.addSome(plan, choices, 1+g.random.IntN(5))
 	}
@@ -148,13 +148,13 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 
 // addGatherings moves all leaders and shards to one node and back, amid the other actions.
 func (g *generator) addGatherings() {
-	if g.scenario.lacks(gatherFault) || !g.oneIn(3) {
+	if g.scenario.lacks(gatherCommand) || !g.oneIn(3) {
 		return
 	}
 	for range 1 + g.random.IntN(2) {
 		at, _ := g.moment()
 		at = max(at-g.between(0, 4*second), 0) // the nodes take a moment to agree
-		g.addAction(at, &Action{Do: gatherFault, For: pick(g, 2*second, 6*second, 15*second, 40*second)})
+		g.addAction(at, &Action{Do: gatherCommand, For: pick(g, 3*second, 6*second, 15*second, 40*second)})
 	}
 }
 

@@ -50,6 +50,7 @@ var commands = map[string]func(o operator, a *Action) error{
 	replaceDiskCommand:    operator.replaceDisk,
 	"drain":               operator.drain,
 	"move":                operator.move,
+	gatherCommand:         operator.gather,
 	"reshard":             operator.reshard,
 	stopTreeCommand:       operator.stopTree,
 	pauseCommand:          operator.pauseJobs,

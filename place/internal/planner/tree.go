@@ -60,6 +60,8 @@ type Tree struct {
 
 // Child is one copy of a child.
 type Child struct {
+	// Pinned is the token of a shard's holder that has work which a move would end, or 0. It is not stored.
+	Pinned  uint64
 	ID      string
 	number  int        // of its declaration
 	Part    store.Part // of a shard
