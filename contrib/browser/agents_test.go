@@ -24,6 +24,7 @@ type agentsProxy struct {
 	node  *chatServer
 	gap   atomic.Bool  // the next stream reports a gap, for which the node would need an hour
 	loads atomic.Int32 // of the transcript
+	mute  atomic.Bool  // commands reach the node, but their replies are lost
 }
 
 func newAgentsProxy(t *testing.T) *agentsProxy {
@@ -50,6 +51,11 @@ func newAgentsProxy(t *testing.T) *agentsProxy {
 				fmt.Fprint(w, "event: gap\ndata: {}\n\n")
 				return
 			}
+		}
+		if r.Method == http.MethodPost && p.mute.Load() {
+			forward.ServeHTTP(httptest.NewRecorder(), r)
+			w.WriteHeader(http.StatusBadGateway)
+			return
 		}
 		forward.ServeHTTP(w, r)
 	}))
@@ -111,7 +117,13 @@ func TestAgents(t *testing.T) {
 	do(t, page.ctx, "reload", chromedp.Reload())
 	draftReaches(60)
 	click("#stop")
-	expect(markup, "stopped")
+	page.shows("#events li:last-child", "stopped")
+	partial := ask[string](t, page.ctx, `document.querySelector("#events .partial").textContent`)
+	if len(partial) < 60 || !strings.HasPrefix(reply, partial) {
+		t.Errorf("Stop has left %q of the reply", partial)
+	}
+	do(t, page.ctx, "reload", chromedp.Reload())
+	expect(markup, partial, "stopped")
 
 	// The page reloads the transcript after a gap, and then follows a task through a restart.
 	loads = proxy.loads.Load()

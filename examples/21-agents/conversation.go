@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -13,15 +14,21 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/workflow"
 )
 
-const maxMessage = 2000 // bytes
+const (
+	maxMessage = 2000 // bytes
+	pageSize   = 50   // events of the transcript
+	firstCheck = time.Minute
+)
 
 // Conversation has the key TENANT:NAME. It runs one task at a time.
 type Conversation struct {
 	Tasks   int    // how many have started
 	Task    string // the id of the one that runs
 	Pending string // the id of the tool call that waits for a decision
+	Draft   Event  // the reply so far
 }
 
 // Kind is the kind of an Event.
@@ -29,7 +36,8 @@ type Kind string
 
 const (
 	kindUser      Kind = "user"
-	kindDraft     Kind = "draft" // a piece of the reply that is being written
+	kindDraft     Kind = "draft"   // a piece of the reply that is being written
+	kindPartial   Kind = "partial" // the draft of a reply that was cut short
 	kindAssistant Kind = "assistant"
 	kindApproval  Kind = "approval"
 	kindTool      Kind = "tool"
@@ -71,12 +79,19 @@ func (m Say) Call(c *Conversation, self *banyan.Self) (string, error) {
 		return "", errKey
 	case m.Text == "" || len(m.Text) > maxMessage:
 		return "", errMessage
+	case c.abandoned(self):
+		if err := c.end(self, "abandoned"); err != nil {
+			return "", err
+		}
 	case c.Task != "":
 		return "", errBusy
 	}
 	c.Tasks++
 	c.Task = fmt.Sprintf("%s:%d", key, c.Tasks)
 	if err := tasks.Start(self, c.Task, Task{ID: c.Task, Tenant: tenant, Conversation: key}); err != nil {
+		return "", err
+	}
+	if err := checkAfter(self, firstCheck); err != nil {
 		return "", err
 	}
 	return c.Task, publish(self, Event{Kind: kindUser, Text: m.Text})
@@ -89,8 +104,16 @@ func (Stop) Call(c *Conversation, self *banyan.Self) (bool, error) {
 	if c.Task == "" {
 		return false, nil
 	}
+	run := tasks.Of(c.Task)
+	info, err := run.Get(self)
+	if info.Status.Finished() {
+		return true, c.end(self, "abandoned")
+	}
+	if errors.Is(err, workflow.ErrNotFound) { // it has not started yet, or was abandoned and deleted
+		return true, errors.Join(run.Cancel(self), c.end(self, "stopped"))
+	}
 	c.Pending = ""
-	return true, tasks.Of(c.Task).Cancel(self)
+	return true, run.Cancel(self)
 }
 
 // Decide approves or rejects a tool call.
@@ -102,6 +125,9 @@ type Decide struct {
 func (m Decide) Call(c *Conversation, self *banyan.Self) (struct{}, error) {
 	if c.Pending == "" || m.ID != c.Pending {
 		return struct{}{}, errDecided
+	}
+	if c.abandoned(self) {
+		return struct{}{}, c.end(self, "abandoned")
 	}
 	c.Pending = ""
 	return struct{}{}, decision(m.ID).Send(self, tasks.Of(c.Task), m.Approved)
@@ -118,14 +144,56 @@ func (m Report) Call(c *Conversation, self *banyan.Self) (struct{}, error) {
 		return struct{}{}, nil
 	}
 	switch m.Event.Kind {
+	case kindDraft:
+		if m.Event.ID != c.Draft.ID { // a retry starts its reply again
+			c.Draft = Event{Kind: kindPartial, ID: m.Event.ID}
+		}
+		c.Draft.Text += m.Event.Text
+	case kindAssistant:
+		c.Draft = Event{}
 	case kindApproval:
 		c.Pending = m.Event.ID
 	case kindTool:
 		c.Pending = ""
 	case kindEnd:
-		c.Task, c.Pending = "", ""
+		return struct{}{}, c.end(self, m.Event.Text)
 	}
 	return struct{}{}, publish(self, m.Event)
+}
+
+// Check is a reminder that repeats while a task runs, because a run that an operator abandons reports nothing.
+// It backs off exponentially, since a task may wait for days.
+type Check struct{ Delay time.Duration }
+
+func (m Check) Cast(c *Conversation, self *banyan.Self) error {
+	if c.abandoned(self) {
+		return c.end(self, "abandoned")
+	}
+	return checkAfter(self, 2*m.Delay)
+}
+
+func checkAfter(self *banyan.Self, delay time.Duration) error {
+	return place.Remind(self, "check", time.Now().Add(delay), Check{delay})
+}
+
+// abandoned reports whether the task's run has finished without a report. After an error, the next Check asks again.
+func (c *Conversation) abandoned(self *banyan.Self) bool {
+	if c.Task == "" {
+		return false
+	}
+	info, err := tasks.Of(c.Task).Get(self)
+	return err == nil && info.Status.Finished()
+}
+
+// end frees the conversation for the next task. The transcript keeps what the user has seen of an unfinished reply.
+func (c *Conversation) end(self *banyan.Self, outcome string) error {
+	if c.Draft.Text != "" {
+		if err := publish(self, c.Draft); err != nil {
+			return err
+		}
+	}
+	*c = Conversation{Tasks: c.Tasks}
+	return errors.Join(place.Cancel(self, "check"), publish(self, Event{Kind: kindEnd, Text: outcome}))
 }
 
 func publish(self *banyan.Self, e Event) error {
@@ -137,12 +205,18 @@ func publish(self *banyan.Self, e Event) error {
 	return transcript.Append(self, e)
 }
 
-// recent returns the last n events of a transcript, oldest first.
-func recent(ctx context.Context, conversation string, n int) ([]Event, error) {
-	page, _, err := transcript.Page(ctx, conversation, "", n, place.Newest)
+// Excerpt is a part of a transcript.
+type Excerpt struct {
+	Events  []Event `json:"events"`  // oldest first
+	Earlier string  `json:"earlier"` // the cursor for the events before these, or "" if there are none
+}
+
+// excerpt returns the n events before a cursor of the transcript, or the last n if the cursor is "".
+func excerpt(ctx context.Context, conversation, before string, n int) (Excerpt, error) {
+	page, earlier, err := transcript.Page(ctx, conversation, before, n, place.Newest)
 	events := []Event{}
 	for _, e := range slices.Backward(page) {
 		events = append(events, e.Entry)
 	}
-	return events, err
+	return Excerpt{events, earlier}, err
 }

@@ -27,6 +27,7 @@ func init() {
 	banyan.RegisterCall[Stop]("%conversation_stop")
 	banyan.RegisterCall[Decide]("%conversation_decide")
 	banyan.RegisterCall[Report]("%conversation_report")
+	place.RegisterReminder[Check]("%conversation_check")
 	banyan.RegisterCall[SetBudget]("%tenant_set_budget")
 	banyan.RegisterCall[Reserve]("%tenant_reserve")
 	banyan.RegisterCast[Settle]("%tenant_settle")
@@ -41,17 +42,18 @@ func routes(*service.Service) http.Handler {
 	mux.Handle("POST /conversations/{key}/say", command[Say](conversations))
 	mux.Handle("POST /conversations/{key}/stop", command[Stop](conversations))
 	mux.Handle("POST /conversations/{key}/decide", command[Decide](conversations))
-	mux.Handle("GET /conversations/{key}/transcript", service.Handle(func(r *http.Request) ([]Event, error) {
-		return recent(r.Context(), r.PathValue("key"), 200)
+	mux.Handle("GET /conversations/{key}/transcript", service.Handle(func(r *http.Request) (Excerpt, error) {
+		return excerpt(r.Context(), r.PathValue("key"), r.FormValue("before"), pageSize)
 	}))
 	mux.HandleFunc("GET /conversations/{key}/live", func(w http.ResponseWriter, r *http.Request) {
 		cursor := cmp.Or(r.Header.Get("Last-Event-ID"), r.FormValue("after"))
 		service.Stream(w, r, live.Follow(r.Context(), r.PathValue("key"), cursor))
 	})
 	mux.Handle("POST /tenants/{key}/budget", command[SetBudget](tenants))
-	mux.HandleFunc("GET /tenants/{key}/live", func(w http.ResponseWriter, r *http.Request) {
-		service.Stream(w, r, tenants.Watch(r.Context(), r.PathValue("key")))
-	})
+	mux.Handle("GET /tenants/{key}", service.Handle(func(r *http.Request) (*Tenant, error) {
+		tenant, _, err := tenants.Peek(r.Context(), r.PathValue("key"))
+		return tenant, err // nil before the tenant's first request
+	}))
 	return mux
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
 )
 
 // refunded is the transcript of a refund that was approved.
@@ -33,9 +34,9 @@ var refunded = []string{
 }
 
 func (w *world) checkTranscript(want []string) error {
-	events, err := recent(w.On(0), ann, 100)
+	all, err := excerpt(w.On(0), ann, "", 100)
 	var got []string
-	for _, e := range events {
+	for _, e := range all.Events {
 		got = append(got, fmt.Sprintf("%s: %s", e.Kind, e.Text))
 	}
 	if !slices.Equal(got, want) {
@@ -101,14 +102,113 @@ func TestStopEndsTheModelCall(t *testing.T) {
 		}
 		w.expectEnd("stopped")
 		w.expectBooks(0)
-		if err := w.checkTranscript([]string{"user: hello", "end: stopped"}); err != nil || len(w.arrivals) != 1 {
-			t.Errorf("%d requests, want 1; %v", len(w.arrivals), err)
+		if len(w.arrivals) != 1 {
+			t.Errorf("%d requests, want 1", len(w.arrivals))
 		}
 
 		w.say(ann, "hello")
 		w.stop() // perhaps before the run has started
 		w.expectEnd("stopped")
 		w.expectBooks(0)
+	})
+}
+
+func TestStopKeepsThePartialReply(t *testing.T) {
+	run(t, newMock(io.ErrUnexpectedEOF, nil), func(w *world) {
+		w.say(ann, "hello")
+		w.until("the second request", func() (arrived bool) {
+			w.locked(func() { arrived = len(w.arrivals) == 2 })
+			return arrived
+		})
+		w.awaitMidStream()
+		w.stop()
+		w.expectEnd("stopped")
+		var request, seen string
+		for _, e := range w.follow() {
+			if e.Entry.Kind != kindDraft {
+				continue
+			}
+			if e.Entry.ID != request {
+				request, seen = e.Entry.ID, ""
+			}
+			seen += e.Entry.Text
+		}
+		if err := w.checkTranscript([]string{"user: hello", "partial: " + seen, "end: stopped"}); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAbandonedTask(t *testing.T) {
+	run(t, newMock(), func(w *world) {
+		abandon := func() (workflow.Ref, Event) {
+			w.say(ann, "refund order 7")
+			asked := w.await(ann, kindApproval)
+			id, _, _ := strings.Cut(asked.ID, "/")
+			if err := tasks.Of(id).Abandon(w.On(0)); err != nil {
+				t.Error(err)
+			}
+			return tasks.Of(id), asked
+		}
+		endedAlready := func(outcome string) {
+			t.Helper()
+			last, err := excerpt(w.On(0), ann, "", 1)
+			if err != nil || last.Events[0].Text != outcome {
+				t.Errorf("the transcript ends with %v, want %q; %v", last.Events, outcome, err)
+			}
+		}
+
+		abandon()
+		w.expectEnd("abandoned") // by the reminder
+
+		abandon()
+		w.stop()
+		endedAlready("abandoned")
+
+		_, asked := abandon()
+		w.decide(asked.ID, true, http.StatusOK)
+		endedAlready("abandoned")
+
+		abandon()
+		task, _ := abandon() // its message is accepted
+		if err := task.Delete(w.On(0)); err != nil {
+			t.Error(err)
+		}
+		w.stop()
+		endedAlready("stopped")
+
+		// The reminder leaves a task alone that still waits.
+		w.say(ann, "refund order 8")
+		asked = w.await(ann, kindApproval)
+		w.Pass(2 * firstCheck)
+		w.decide(asked.ID, false, http.StatusOK)
+		w.expectEnd("done")
+		w.expectBooks(0)
+	})
+}
+
+func TestLongTranscript(t *testing.T) {
+	run(t, newMock(), func(w *world) {
+		w.post("/tenants/acme/budget", `{"tokens":1}`, http.StatusOK) // each task fails at once
+		var want, got []string
+		for i := range 105 {
+			w.say(ann, fmt.Sprint(i))
+			want = append(want, fmt.Sprint(i), w.await(ann, kindEnd).Text)
+		}
+		for before := ""; ; {
+			var page Excerpt
+			w.get("/conversations/"+ann+"/transcript?before="+before, &page)
+			for _, e := range slices.Backward(page.Events) {
+				got = slices.Insert(got, 0, e.Text)
+			}
+			before = page.Earlier
+			if before == "" {
+				break
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("the pages have %q, want %q", got, want)
+		}
 	})
 }
 

@@ -67,11 +67,11 @@ var (
 // think makes one request. Each attempt is billed, so each has its own id and its own hold on the budget. Its calls are
 // therefore not repeats of an earlier attempt's, and place.Once says so.
 func think(ctx context.Context, t Task) (Reply, error) {
-	messages, err := recent(ctx, t.Conversation, window)
+	recent, err := excerpt(ctx, t.Conversation, "", window)
 	if err != nil {
 		return Reply{}, err
 	}
-	request := Request{ID: rand.Text(), Tenant: t.Tenant, Messages: messages}
+	request := Request{ID: rand.Text(), Tenant: t.Tenant, Messages: recent.Events}
 	hold := Reserve{request.ID, request.promptTokens() + maxTokens}
 	_, err = banyan.Call(ctx, tenants.Of(t.Tenant), hold, place.Once(request.ID))
 	if errors.Is(err, errOverBudget) {

@@ -60,6 +60,14 @@ func (w *world) post(path, body string, want int) {
 	}
 }
 
+func (w *world) get(path string, reply any) {
+	w.t.Helper()
+	response := w.Serve(0, httptest.NewRequest("GET", path, nil))
+	if err := json.Unmarshal(response.Body.Bytes(), reply); err != nil || response.Code != http.StatusOK {
+		w.t.Errorf("GET %s: %d %s; %v", path, response.Code, response.Body, err)
+	}
+}
+
 func (w *world) say(conversation, text string) {
 	w.t.Helper()
 	w.post("/conversations/"+conversation+"/say", fmt.Sprintf(`{"text":%q}`, text), http.StatusOK)
@@ -91,8 +99,8 @@ func (w *world) until(what string, done func() bool) {
 func (w *world) await(conversation string, kind Kind) (last Event) {
 	w.t.Helper()
 	w.until(string(kind), func() bool {
-		if events, _ := recent(w.On(0), conversation, 1); len(events) == 1 {
-			last = events[0]
+		if e, _ := excerpt(w.On(0), conversation, "", 1); len(e.Events) == 1 {
+			last = e.Events[0]
 		}
 		return last.Kind == kind
 	})
