@@ -17,11 +17,11 @@ type Sample struct {
 	Commits   int
 	Rounds    int           // of commits in the groups that the node leads
 	RoundTime time.Duration // of all of them
-	// Runs counts the constructors and turns of entities, the attempts of jobs and the batches of consumers that have ended.
+	// Runs counts the constructors, turns, attempts of jobs and batches of consumers that have ended.
 	Runs    int
 	RunTime time.Duration // of all of them
 	// Lasting says that the program has done work that a move would end, or that needs all nodes: a long run, a
-	// deferred reply, a goroutine, a timer, a subscription, or more jobs than the node may run.
+	// deferred reply, a goroutine, a timer, a subscription, or as many jobs as the node may run.
 	Lasting bool
 
 	CPU     float64 // the used part of the node's cores

@@ -50,7 +50,7 @@ func withGathering(t *testing.T, f func(*gathering), parts ...any) {
 	}, append(parts, g.purses, inject)...)
 }
 
-// plainly runs a script, and returns the cents. The call of a scripted asks for the entity's PID, which is lasting work.
+// plainly runs a script, and returns the cents. A scripted asks for the entity's token, which is lasting work.
 type plainly struct{ Script scripted }
 
 func (m plainly) Call(p *purse, self *banyan.Self) (int, error) {
