@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // SystemOp is what a system message asks for.
@@ -118,6 +119,11 @@ func (q systemQuery) Call(_ Foreign, self *Self) (any, error) {
 		}
 		if err := Defer[any](self).Reply(okAtom); err != nil {
 			return nil, err // who has given up does not resume it
+		}
+		if g := self.gate(); g != nil { // it holds the reply until the turn ends
+			if err := g.End(turn.Outcome{}); err != nil {
+				self.Stop(err)
+			}
 		}
 		self.serveSystem()
 		return nil, nil
