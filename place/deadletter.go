@@ -118,12 +118,12 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	return list, err
 }
 
-func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
+func (p *Placer) resolve(ctx context.Context, id string, retry bool) (resolved resolution, _ error) {
 	l, err := parseLetterID(id)
 	if err != nil && id != "" && !strings.Contains(id, ".") { // as JobID and the log have it
 		for letter, failed := range p.deadLetters(ctx) {
 			if failed != nil {
-				return failed
+				return resolved, failed
 			} else if strings.HasPrefix(letter.ID, id+".") {
 				l, err = parseLetterID(letter.ID)
 				break
@@ -137,6 +137,7 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	default:
 		err = friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error {
 			letter, err := p.store.Resolve(tx, l.Address, l.ID, retry)
+			resolved = resolutionOf(letter)
 			if err != nil || retry {
 				return err
 			}
@@ -153,10 +154,10 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("place: dead letter %q: %w", id, err)
+		return resolved, fmt.Errorf("place: dead letter %q: %w", id, err)
 	}
 	p.office.poke()
-	return nil
+	return resolved, nil
 }
 
 // DeadLetters returns an iterator over the dead letters of the whole cluster, in no particular order. Iteration
@@ -200,7 +201,31 @@ type resolveLetter struct {
 	Retry bool
 }
 
-func (m resolveLetter) Call(s *remoteServer, self *banyan.Self) (bool, error) {
-	answerAside(self, func(ctx context.Context) (bool, error) { return true, s.p.resolve(ctx, m.ID, m.Retry) })
-	return false, nil
+func (m resolveLetter) Call(s *remoteServer, self *banyan.Self) (resolution, error) {
+	answerAside(self, func(ctx context.Context) (resolution, error) { return s.p.resolve(ctx, m.ID, m.Retry) })
+	return resolution{}, nil
 }
+
+// resolution tells the audit trail what a dead letter was, since its ID can no longer be looked up. On the wire it is
+// the atom true.
+type resolution struct{ What string }
+
+func resolutionOf(letter store.Item) resolution {
+	what := "job " + letter.Name
+	if letter.To != "" {
+		what = fmt.Sprintf("post %s to %s", withoutStamp(letter).Name, receiverName(letter.To, letter.Key))
+	}
+	if letter.From != "" {
+		what += " from " + letter.From
+	}
+	return resolution{what}
+}
+
+// AuditDetail implements audit.Detailed.
+func (r resolution) AuditDetail() string { return r.What }
+
+// MarshalTerm implements etf.TermMarshaler.
+func (resolution) MarshalTerm() (any, error) { return true, nil } //lint:any a term
+
+// UnmarshalTerm implements etf.TermUnmarshaler.
+func (*resolution) UnmarshalTerm(_, _ any) error { return nil } //lint:any a term

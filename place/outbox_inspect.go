@@ -217,7 +217,7 @@ type Work struct {
 // WorkFilter selects unfinished work or dead letters. An empty field matches everything.
 type WorkFilter struct {
 	Name  string    // the name of the job type or message
-	From  string    // a sender, such as "wallet:ann", or a kind
+	From  string    // a sender, such as "wallet:ann" or "wallet/ann", or a kind
 	Error string    // a substring of the last error
 	State WorkState // ignored for dead letters
 }
@@ -226,8 +226,10 @@ type WorkFilter struct {
 func (f WorkFilter) Matches(l DeadLetter) bool { return f.matches(l.Name, l.From, l.Error) }
 
 func (f WorkFilter) matches(name, from, cause string) bool {
-	kind, _, _ := strings.Cut(from, ":")
-	return (f.Name == "" || f.Name == name) && (f.From == "" || f.From == from || f.From == kind) && strings.Contains(cause, f.Error)
+	kind, key, hasKey := strings.Cut(from, ":")
+	isName := f.Name == "" || f.Name == name || "%"+f.Name == name
+	isSender := f.From == "" || f.From == from || f.From == kind || hasKey && f.From == kind+"/"+key
+	return isName && isSender && strings.Contains(cause, f.Error)
 }
 
 func (f WorkFilter) selects(s WorkState) bool { return f.State == "" || f.State == s }

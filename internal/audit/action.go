@@ -19,6 +19,9 @@ type Request interface {
 // Piece is the reply to one call of a transfer that takes several.
 type Piece interface{ Unfinished() bool }
 
+// Detailed is a reply that knows more of an action than its request did.
+type Detailed interface{ AuditDetail() string }
+
 // Action describes a request. It must not contain stored data other than keys.
 type Action struct {
 	Name   string // the command, such as "entity delete"
@@ -81,6 +84,10 @@ func (p *Pending) End(reply any, err error) Receipt {
 		return nil
 	}
 	announced := p.slow == nil || !p.slow.Stop()
+	action := p.action // the announcement may be reading it
+	if d, ok := reply.(Detailed); ok && err == nil {
+		action.Detail = d.AuditDetail()
+	}
 	result, text := OK, ""
 	switch piece, _ := reply.(Piece); {
 	case err != nil:
@@ -93,7 +100,7 @@ func (p *Pending) End(reply any, err error) Receipt {
 		}
 		result = Started
 	}
-	return p.trail.add(time.Now(), p.actor, p.action, result, text)
+	return p.trail.add(time.Now(), p.actor, action, result, text)
 }
 
 // Receipt is closed when a record is stored. It is nil if the reply need not wait for that.
