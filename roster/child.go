@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/handover"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A node claims a key before it starts it, and starts it when all present peers have acknowledged the claim and none
@@ -67,7 +68,8 @@ type child struct {
 	notBefore time.Time
 	usedAt    time.Time // as of its last failure, when it got here or last handled a message
 
-	seen      banyan.Child // for the observer
+	seen      banyan.Child    // for the observer
+	history   *ops.KeyHistory // likewise; nil until it fails
 	timer     *banyan.Timer
 	announced run
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
@@ -30,6 +31,10 @@ type location struct {
 	pid  banyan.PID // zero while it does not run
 	gone bool       // a caller has found that pid has exited, or cannot be reached
 
+	// For operators.
+	owner    banyan.Atom // where it belongs; "" if no node is eligible
+	unstable bool        // it runs, but has failed repeatedly on its node, and not run for long since
+
 	casts *atomic.Int32 // those that are being sent to pid; nil if that is zero
 
 	// While it does not run: its last failure, and whether it has failed repeatedly on every node.
@@ -40,10 +45,10 @@ type location struct {
 
 func locationOf(args []byte, s survey) location {
 	if args == nil || !s.running.IsZero() {
-		return location{args: args, pid: s.running}
+		return location{args: args, pid: s.running, owner: s.owner, unstable: s.ownerRun.Strikes > 0}
 	}
 	hopeless := s.ownerRun.Strikes > 0 && s.ownerRun.Failure != ""
-	return location{args: args, failure: s.failure, hopeless: hopeless, failing: hopeless || s.strikes > 1}
+	return location{args: args, owner: s.owner, failure: s.failure, hopeless: hopeless, failing: hopeless || s.strikes > 1}
 }
 
 // directory is what the agent of a roster publishes for the callers on its node, so that a call does not pass through
@@ -75,6 +80,7 @@ func directoryOf(node *banyan.Node, name string) *directory {
 	if !ok {
 		d, _ = all.byName.LoadOrStore(name, &directory{})
 		nodelocal.Set[alarmhook.Rosters](node, all.readings)
+		nodelocal.Set[ops.RosterBackend](node, backend{all})
 	}
 	return d.(*directory)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/leftover"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/restart"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/supervisor"
@@ -258,7 +259,7 @@ func (a *agent) failed(c *child, reason error) {
 	text := guard.ErrorText(guard.Sound(reason))
 	c.failures++
 	c.failure = fmt.Sprintf("on %s: %s", a.view.self, strings.ToValidUTF8(text[:min(len(text), maxFailureText)], ""))
-	c.seen.Restarts.Add(1)
+	c.history = &ops.KeyHistory{Restarts: int(c.seen.Restarts.Add(1)), LastError: c.failure, FailedAt: now}
 	if c.failures > 1 || !a.decl.restartsAtOnce {
 		c.delay = a.decl.backoff.Next(c.delay, 0)
 		c.notBefore = now.Add(restart.Jitter(c.delay))
