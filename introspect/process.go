@@ -92,7 +92,14 @@ var errNoPID = fmt.Errorf("%w: the pid is empty", ErrNoProcess)
 // Process returns the details of one process, including the given aspects. It returns [ErrNoProcess] if the process has
 // exited.
 func (v View) Process(ctx context.Context, pid banyan.PID, aspects Aspect) (Detail, error) {
-	return put[Detail](ctx, v, processQuery{pid, aspects, atOnce(ctx)})
+	return put[Detail](ctx, v, processQuery{PID: pid, Aspects: aspects, AtOnce: atOnce(ctx)})
+}
+
+// ProcessNamed is like View.Process. But if pid is not alive, it describes the process on pid's node that has the name,
+// or that is the child of that name. If none runs, and one has crashed recently, the result has an empty Status, and
+// only the crashes. pid may consist of its node alone.
+func (internals) ProcessNamed(ctx context.Context, v View, pid banyan.PID, name string, aspects Aspect) (Detail, error) {
+	return put[Detail](ctx, v, processQuery{PID: pid, Name: name, Aspects: aspects, AtOnce: atOnce(ctx)})
 }
 
 // Find returns the process that is registered under a name on a node, or [ErrNoProcess]; "" is the queried node.
@@ -126,6 +133,7 @@ func (q findQuery) here(_ context.Context, s *inspector) (banyan.PID, error) {
 
 type processQuery struct {
 	PID     banyan.PID
+	Name    string `etf:",omitempty"` // see ProcessNamed
 	Aspects Aspect
 	AtOnce  bool
 }
@@ -151,7 +159,55 @@ const (
 	statePatient  = 200 * time.Millisecond
 )
 
-func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err error) {
+const maxCrashes = 5
+
+func (q processQuery) here(ctx context.Context, s *inspector) (Detail, error) {
+	d, err := q.describe(ctx, s)
+	if q.Name == "" || !errors.Is(err, ErrNoProcess) {
+		return d, err
+	}
+	crashes := slices.DeleteFunc(s.node.Crashes(), func(c banyan.Crash) bool { return !isCalled(q.Name, c.Name, c.Label) })
+	kind := "" // children of different supervisors may have the same name
+	if i := slices.IndexFunc(crashes, func(c banyan.Crash) bool { return c.PID == q.PID }); i >= 0 {
+		kind = crashes[i].Kind
+		crashes = slices.DeleteFunc(crashes, func(c banyan.Crash) bool { return c.Kind != kind })
+	}
+	var named []banyan.PID
+	s.node.Samples(func(x *banyan.Sample) bool {
+		if isCalled(q.Name, x.Name, x.Label) && (kind == "" || x.Kind == kind) {
+			named = append(named, x.PID)
+		}
+		return len(named) < 2
+	})
+	if len(named) == 1 {
+		successor := q
+		successor.PID = named[0]
+		if d, err := successor.describe(ctx, s); !errors.Is(err, ErrNoProcess) {
+			return d, err
+		}
+	}
+	if len(named) > 1 || len(crashes) == 0 {
+		return Detail{}, err
+	}
+	last := crashes[len(crashes)-1]
+	d = Detail{Process: Process{PID: last.PID, Name: q.Name, Kind: last.Kind}}
+	for _, c := range slices.Backward(crashes[max(len(crashes)-maxCrashes, 0):]) {
+		d.Crashes = append(d.Crashes, sendableCrash(c))
+	}
+	return d, nil
+}
+
+// isCalled reports whether a process with a registered name and a label is shown under name.
+func isCalled(name string, registered banyan.Atom, label string) bool {
+	return clip(string(registered), maxName) == name || clip(label, maxName) == name
+}
+
+func sendableCrash(c banyan.Crash) banyan.Crash {
+	c.Name, c.Label = sendable(c.Name), clip(c.Label, maxName)
+	return c
+}
+
+func (q processQuery) describe(ctx context.Context, s *inspector) (d Detail, err error) {
 	i, ok := s.node.Info(q.PID)
 	if !ok {
 		return d, fmt.Errorf("%s: %w: it has exited", q.PID, ErrNoProcess)
@@ -198,9 +254,8 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		d.State, _ = inTime(ctx, &s.overdue, q.PID, Patience, func() (string, error) { return clip(shown(), maxName), nil })
 	}
 	for _, c := range slices.Backward(s.node.Crashes()) {
-		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < 5 {
-			c.Name, c.Label = sendable(c.Name), clip(c.Label, maxName)
-			d.Crashes = append(d.Crashes, c)
+		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < maxCrashes {
+			d.Crashes = append(d.Crashes, sendableCrash(c))
 		}
 	}
 	return d, nil

@@ -5,6 +5,7 @@ package introspect
 import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/observerlink"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -32,6 +33,14 @@ func init() {
 	banyan.RegisterCall[latencyQuery]("")
 	banyan.RegisterCall[registeredQuery]("")
 	banyan.RegisterCall[observerLinksQuery]("")
+	banyan.RegisterCall[rosterQuery]("")
+	banyan.RegisterType[rosterAnswer]()
+	banyan.RegisterType[reportedRoster]()
+	banyan.RegisterType[ops.Roster]()
+	banyan.RegisterType[ops.KeyQuery]()
+	banyan.RegisterType[ops.RosterKeys]()
+	banyan.RegisterType[ops.RosterKey]()
+	banyan.RegisterType[ops.KeyHistory]()
 	banyan.RegisterType[observerLinks]()
 	banyan.RegisterType[observerlink.Link]()
 	banyan.RegisterType[Histories]()

@@ -7,6 +7,8 @@ import (
 	"errors"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // Registered reports for each node which of the names are registered on it. Unlike a search, it reads no process.
@@ -46,7 +48,8 @@ func (q registeredQuery) Call(s *inspector, self *banyan.Self) ([]registeredName
 func (q registeredQuery) here(_ context.Context, s *inspector) ([]registeredNames, error) {
 	own := registeredNames{Node: s.node.Name()}
 	for _, name := range q.Names {
-		if _, ok := s.node.Whereis(name); ok {
+		_, registered := s.node.Whereis(name)
+		if registered || name == ops.RosterFeature && nodelocal.Get[ops.RosterBackend](s.node) != nil {
 			own.Names = append(own.Names, name)
 		}
 	}

@@ -175,7 +175,8 @@ func (t *Tree) survey(ctx context.Context, s *inspector) map[banyan.PID]*parent 
 			}
 		}
 		if up == nil {
-			if !r.Runtime && (len(hidden) == 0 || !hidden[above]) {
+			isPlaced := strings.HasPrefix(string(r.Name), "place/") // its shard restarts it
+			if !r.Runtime && !isPlaced && (len(hidden) == 0 || !hidden[above]) {
 				t.Others++
 			}
 			return
@@ -275,7 +276,9 @@ func (p *parent) follow() {
 		run[b.PID] = b
 	}
 	list := make([]*Branch, 0, len(p.children))
+	described := make(map[string]bool, len(d.Children))
 	for _, c := range d.Children {
+		described[clip(c.ID, maxName)] = true
 		b, ok := run[c.PID]
 		if !ok {
 			b = &Branch{Name: clip(c.ID, maxName), PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
@@ -290,6 +293,9 @@ func (p *parent) follow() {
 		list = append(list, b)
 	}
 	for _, b := range p.children { // those beyond the first, and helpers
+		if described[b.Name] { // it has been restarted since the survey
+			continue
+		}
 		if _, ok := run[b.PID]; ok && (b.Supervisor || b.Restarts > 0 || len(list) < min(maxChildren, d.Size)) {
 			list = append(list, b)
 		}

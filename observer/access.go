@@ -8,6 +8,8 @@ import (
 	"crypto/subtle"
 	"net"
 	"net/http"
+	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -82,6 +84,12 @@ func (s *sessions) open(v visitor, origin string, now time.Time) (id string) {
 	id = rand.Text()
 	s.list[id] = session{v, origin, now.Add(sessionTime)}
 	return id
+}
+
+func (s *sessions) close(id string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.list, id)
 }
 
 func (s *sessions) find(id string, now time.Time) (session, bool) {
@@ -174,5 +182,24 @@ func (o *Observer) login(w http.ResponseWriter, r *http.Request) {
 		SameSite: http.SameSiteStrictMode,
 		MaxAge:   int(sessionTime / time.Second),
 	})
-	seeOther(w, "")
+	seeOther(w, o.ownPage(r.PostFormValue("next")))
+}
+
+// ownPage returns an address if it is that of a page of this observer, and otherwise that of the overview. Anybody can
+// make a link to the login.
+func (o *Observer) ownPage(address string) string {
+	path, query, _ := strings.Cut(address, "?")
+	values, err := url.ParseQuery(query)
+	if err != nil || !slices.ContainsFunc(o.served, func(p page) bool { return p.path == path }) {
+		return ""
+	}
+	return strings.TrimSuffix(path+"?"+values.Encode(), "?")
+}
+
+func (o *Observer) logOut(w http.ResponseWriter, r *http.Request) {
+	if c, err := r.Cookie(cookieName(r)); err == nil {
+		o.sessions.close(c.Value)
+	}
+	http.SetCookie(w, &http.Cookie{Name: cookieName(r), MaxAge: -1})
+	seeOther(w, "log-in")
 }

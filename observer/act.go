@@ -5,6 +5,7 @@ package observer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net/url"
 	"slices"
@@ -29,7 +30,8 @@ type deed struct {
 	Letter string      // the ID of a dead letter
 	Job    string      // the name of a job type
 	Run    string      // the name of a workflow run
-	// Of retryAll and discardAll: the letters that match Filter and had failed by Until, in Unix microseconds.
+	// Of retryAll and discardAll: the letters that match Filter and had failed by Until, in Unix microseconds. Of
+	// retry and discard: the filter of the list to return to.
 	Filter entityview.Filter
 	Until  int64
 }
@@ -48,12 +50,13 @@ func (c confirmation) Danger() bool {
 	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard || c.Do == discardAll || c.Do == cancelRun
 }
 
+// Once returns a value for the form, by which a second click on its button is recognized.
+func (confirmation) Once() string { return rand.Text() }
+
 // Back is the page that the button was on.
 func (c confirmation) Back() string {
 	switch {
-	case c.Letter != "":
-		return "dead-letters"
-	case c.Bulk():
+	case c.Letter != "", c.Bulk():
 		return strings.TrimSuffix("dead-letters?"+filterQuery(c.Filter).Encode(), "?")
 	case c.Run != "":
 		return runPath + "?run=" + url.QueryEscape(c.Run)
@@ -89,7 +92,7 @@ func deedOf(get func(string) string) (d deed, err error) {
 			return d, errNoDeed
 		}
 	case retry, discard:
-		d.Letter = get("letter")
+		d.Letter, d.Filter = get("letter"), filterOf(get)
 		if d.Letter == "" {
 			return d, errNoDeed
 		}

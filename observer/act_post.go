@@ -20,7 +20,7 @@ import (
 // act does what was confirmed.
 func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
-	d, err := deedOf(r.PostFormValue)
+	d, err := deedOf(r.FormValue)
 	if err == nil && d.Do == move && d.Node == "" {
 		err = trouble{What: "No node selected", Why: "Choose a destination node."}
 	}
@@ -28,7 +28,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		err = trouble{What: "Not confirmed", Why: "Choose the action on the page of the dead letters."}
 	}
 	if t, ok := err.(trouble); ok {
-		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
+		o.problem(w, v, http.StatusBadRequest, t)
 		return
 	}
 	o.refreshFeatures()
@@ -36,14 +36,25 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	if d.Bulk() {
 		timeout = bulkTime + patience
 	}
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), timeout)
+	// A browser drops the request of the first click when it sends that of the second.
+	ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(r.Context())), timeout)
 	defer cancel()
-	if err := o.checkNodes(ctx, r.PostFormValue); err != nil {
-		o.problem(w, v, http.StatusConflict, "Action failed", reason(err))
+	back := confirmation{deed: d}.Back()
+	if d.PID.Node != "" {
+		back += "&as=" + url.QueryEscape(r.FormValue("as"))
+	}
+	if err := o.checkNodes(ctx, r.FormValue); err != nil {
+		o.problem(w, v, http.StatusConflict, trouble{What: "Action failed", Why: reason(err), Link: back, Text: "Go back"})
 		return
 	}
-	if err := o.carryOut(ctx, d, v); err != nil {
-		o.failed(w, v, err)
+	carryOut := func() error { return o.carryOut(ctx, d, v) }
+	if r.Form.Has("once") {
+		err = o.submissions.once(v.name+" "+r.Form.Encode(), carryOut)
+	} else {
+		err = carryOut()
+	}
+	if err != nil {
+		o.failed(w, v, err, back)
 		return
 	}
 	if d.Do == introspect.Exit || d.Do == introspect.Kill { // a moment, so that the page can say who came after it
@@ -53,10 +64,6 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		}
 	}
 	o.pages.forget()
-	back := confirmation{deed: d}.Back()
-	if d.PID.Node != "" {
-		back += "&as=" + url.QueryEscape(r.PostFormValue("as"))
-	}
 	seeOther(w, back)
 }
 
@@ -124,14 +131,14 @@ func undecided(err error) bool {
 		errors.Is(err, banyan.ErrNoConnection) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
 
-// failed answers an action that came to an error.
-func (o *Observer) failed(w http.ResponseWriter, v visitor, err error) {
+// failed answers an action that came to an error. back is the page that its button was on.
+func (o *Observer) failed(w http.ResponseWriter, v visitor, err error, back string) {
+	t, code := trouble{What: "Action failed", Why: reason(err), Link: back, Text: "Go back"}, http.StatusConflict
 	if undecided(err) {
-		o.problem(w, v, http.StatusGatewayTimeout, "Outcome unknown",
-			"The request timed out, but may still take effect. Check before you retry.")
-		return
+		t.What, t.Why = "Outcome unknown", "The request timed out, but may still take effect. Check before you retry."
+		code = http.StatusGatewayTimeout
 	}
-	o.problem(w, v, http.StatusConflict, "Action failed", reason(err))
+	o.problem(w, v, code, t)
 }
 
 // sheetAct does what a form of a program's own page asks for.
@@ -153,7 +160,7 @@ func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v v
 	o.pages.forget()
 	switch {
 	case err != nil:
-		o.failed(w, v, err)
+		o.failed(w, v, err, s.Path)
 	case r.Header.Get("Accept") == "text/plain":
 		_, _ = fmt.Fprintln(w, said) // who asked may have gone
 	default:

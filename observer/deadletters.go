@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -35,9 +36,8 @@ var errDiscardAll = trouble{What: "No filter", Link: "dead-letters", Text: "See 
 
 const (
 	maxLetters = 100 // on the page
-	// maxLetterSearch limits how many dead letters are read to describe one on its confirmation page.
-	maxLetterSearch = 10 * maxLetters
-	// maxBulk and bulkTime limit one retryAll or discardAll. Proxies commonly time out after 30 s or a minute.
+	// maxBulk and bulkTime limit one retryAll or discardAll. Proxies commonly time out after 30 s or a minute. The
+	// pages read as many.
 	maxBulk  = 10_000
 	bulkTime = 20 * time.Second
 )
@@ -45,7 +45,9 @@ const (
 // lettersPage lists dead letters, the most recent failure first.
 type lettersPage struct {
 	Letters  []entityview.DeadLetter
-	More     bool
+	Skipped  int  // on earlier pages
+	Total    int  // on all pages
+	More     bool // there are more than maxBulk, so the pages have only a part
 	Redacted bool // payloads are empty, because the role is below Operator
 	Filter   entityview.Filter
 	// Incomplete is the error that has cut the search short.
@@ -62,20 +64,41 @@ func (v lettersPage) Action(do string) string {
 	return "act?" + q.Encode()
 }
 
+// Resolve returns the URL of the page that confirms an action on one letter.
+func (v lettersPage) Resolve(do, letter string) string {
+	return v.Action(do) + "&letter=" + url.QueryEscape(letter)
+}
+
+// Newer and Older return the URLs of the neighboring pages, or "".
+func (v lettersPage) Newer() string { return v.pageAt(v.Skipped - maxLetters) }
+func (v lettersPage) Older() string { return v.pageAt(v.Skipped + maxLetters) }
+
+func (v lettersPage) pageAt(skipped int) string {
+	if skipped < 0 || skipped >= v.Total {
+		return ""
+	}
+	q := filterQuery(v.Filter)
+	q.Set("page", strconv.Itoa(skipped/maxLetters+1))
+	return "dead-letters?" + q.Encode()
+}
+
 func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	if o.entities == nil {
 		return nil, errNoEntities
 	}
 	v := lettersPage{Filter: filterOf(q.Get), Redacted: who.role < Operator}
-	list, err := o.entities.DeadLetters(ctx, o.via(), v.Filter, maxLetters+1)
+	list, err := o.entities.DeadLetters(ctx, o.via(), v.Filter, maxBulk+1)
 	if err != nil && len(list) == 0 && !v.Filtered() {
 		return nil, err
 	}
-	v.Letters, v.More = list[:min(len(list), maxLetters)], len(list) > maxLetters
 	if err != nil {
 		v.Incomplete = reason(err)
 	}
-	coldsort.Stable(v.Letters, func(a, b entityview.DeadLetter) int { return b.Failed.Compare(a.Failed) })
+	coldsort.Stable(list, func(a, b entityview.DeadLetter) int { return byFailure(b, a) })
+	v.Total, v.More = min(len(list), maxBulk), len(list) > maxBulk
+	page, _ := strconv.Atoi(q.Get("page")) // anything else is the first
+	v.Skipped = min(max(page, 1)-1, max(v.Total-1, 0)/maxLetters) * maxLetters
+	v.Letters = list[v.Skipped:min(v.Skipped+maxLetters, v.Total)]
 	if v.Redacted {
 		for i := range v.Letters {
 			v.Letters[i].Payload = ""
@@ -94,12 +117,12 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 	if want.Do == discard {
 		c.Title, c.Then = "Discard", "It is deleted permanently, and is not attempted again."
 	}
-	list, err := o.entities.DeadLetters(ctx, o.via(), entityview.Filter{}, maxLetterSearch)
+	list, err := o.entities.DeadLetters(ctx, o.via(), entityview.Filter{}, maxBulk)
 	if err != nil {
 		return c, err
 	}
 	i := slices.IndexFunc(list, func(l entityview.DeadLetter) bool { return l.Letter == want.Letter })
-	if i < 0 && len(list) < maxLetterSearch {
+	if i < 0 && len(list) < maxBulk {
 		return c, trouble{What: "Dead letter not found", Why: "It may have been retried or discarded already.",
 			Link: "dead-letters", Text: "See all dead letters"}
 	}

@@ -55,7 +55,7 @@ func TestEntitiesOfALargeCluster(t *testing.T) {
 	says(t, h, "/entities", 200, "Measure once")
 	says(t, h, "/entities", 200, "a@host did not report the lag")
 	says(t, h, "/entities?hot=1", 200, "bestseller")
-	says(t, h, "/dead-letters", 200, "Only 100 are shown")
+	says(t, h, "/dead-letters", 200, "100 of ")
 	if strings.Contains(request(h, "GET", "/entities?hot=1", withLink, nil).Body.String(), "data-live") {
 		t.Error("the page repeats the measurement")
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -78,7 +79,8 @@ func (o *Observer) askFeatures(done chan struct{}) {
 	ctx, cancel := context.WithTimeout(o.node.Context(context.Background()), featuresTimeout)
 	defer cancel()
 	view := introspect.Through(o.view.Via()) // this short timeout must not make o.view fail over
-	nodes, err := friend.Of[introspect.View]().Registered(ctx, view, databaseFeature, placeFeature, workflowFeature)
+	nodes, err := friend.Of[introspect.View]().Registered(ctx, view,
+		databaseFeature, placeFeature, workflowFeature, ops.RosterFeature)
 	if err != nil {
 		return // the pages report it
 	}

@@ -54,7 +54,7 @@ func sample(n int) (v overview, list processesPage, trees treePage) {
 			branches = append(branches, introspect.Branch{Depth: 1, Name: list.Rows[i].Name, PID: pid(i), Kind: "*shop.Cart", Restarts: list.Rows[i].Restarts, Started: list.Rows[i].Started})
 		}
 	}
-	trees.Nodes = []nodeTree{{Node: "a@host", Others: 2, Below: nest(branches)}, {Node: "b@host", Silent: "it gives no answer in time"}}
+	trees.Nodes = []nodeTree{{Node: "a@host", Others: 2, Below: nest("", branches)}, {Node: "b@host", Silent: "it gives no answer in time"}}
 	return v, list, trees
 }
 

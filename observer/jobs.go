@@ -45,14 +45,9 @@ func (jobsPage) States() []string { return workStates }
 // Filtered reports whether the list is a selection.
 func (v jobsPage) Filtered() bool { return v.Filter != entityview.Filter{} }
 
-// filterOf reads a filter, without its state, from a form or a URL. A field that is blank is not set.
+// filterOf reads a filter, without its state, from a form or a URL. It drops the white space that comes with pasting.
 func filterOf(get func(string) string) entityview.Filter {
-	field := func(name string) string {
-		if strings.TrimSpace(get(name)) == "" {
-			return ""
-		}
-		return get(name)
-	}
+	field := func(name string) string { return strings.TrimSpace(get(name)) }
 	return entityview.Filter{Name: field("name"), From: field("from"), Error: field("error")}
 }
 

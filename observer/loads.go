@@ -157,7 +157,7 @@ func loadTree(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	}
 	var v treePage
 	for _, t := range list {
-		v.Nodes = append(v.Nodes, nodeTree{t.Node, t.Silent, t.Others, t.LeftOut, nest(t.Branches[:min(t.Own, len(t.Branches))]), nest(t.Branches[min(t.Own, len(t.Branches)):])})
+		v.Nodes = append(v.Nodes, nodeTree{t.Node, t.Silent, t.Others, t.LeftOut, nest(t.Node, t.Branches[:min(t.Own, len(t.Branches))]), nest(t.Node, t.Branches[min(t.Own, len(t.Branches)):])})
 	}
 	return v, nil
 }
@@ -177,14 +177,15 @@ type nodeTree struct {
 type branch struct {
 	introspect.Branch
 	Below []*branch
+	node  banyan.Atom // of its supervisor
 }
 
 // nest makes a tree of branches that say how deep they are.
-func nest(list []introspect.Branch) []*branch {
+func nest(node banyan.Atom, list []introspect.Branch) []*branch {
 	top := &branch{}
 	path := []*branch{top}
 	for _, b := range list {
-		x := &branch{Branch: b}
+		x := &branch{Branch: b, node: node}
 		path = path[:min(b.Depth+1, len(path))]
 		up := path[len(path)-1]
 		up.Below = append(up.Below, x)
@@ -228,9 +229,26 @@ func (o *Observer) names(ctx context.Context) []banyan.Atom {
 	return list
 }
 
+// notRunning is the status of a process of which only crashes are left.
+const notRunning = "not running"
+
+// processPage shows the process of an address, or the one that has replaced it.
+type processPage struct {
+	introspect.Detail
+	replaced banyan.PID
+}
+
+// Replaced returns the process of the address if that has exited, and otherwise the zero PID.
+func (v processPage) Replaced() banyan.PID { return v.replaced }
+
+// loadProcess takes a pid or a node. With a name, the page follows that name on the node.
 func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
+	name := q.Get("as")
 	pid, err := introspect.ParsePID(q.Get("pid"))
-	if err != nil {
+	asked := pid
+	if !q.Has("pid") && q.Get("node") != "" && name != "" {
+		pid, asked = banyan.PID{Node: banyan.Atom(q.Get("node"))}, banyan.PID{}
+	} else if err != nil {
 		return nil, trouble{What: "Invalid pid", Why: err.Error(), Link: "processes", Text: "See all processes"}
 	}
 	aspects := introspect.WithCheapStack
@@ -240,31 +258,29 @@ func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (a
 			aspects |= introspect.WithStack
 		}
 	}
-	d, err := o.view.Process(ctx, pid, aspects)
+	d, err := friend.Of[introspect.View]().ProcessNamed(ctx, o.view, pid, name, aspects)
 	if errors.Is(err, introspect.ErrNoProcess) {
-		return nil, o.successor(ctx, pid, q.Get("as"))
+		return nil, exited(asked, pid.Node, name)
 	}
-	return d, err
+	v := processPage{Detail: d}
+	if d.Status == "" {
+		v.Status = notRunning
+	} else if d.PID != asked {
+		v.replaced = asked
+	}
+	return v, err
 }
 
-// successor says what became of a process that has ended.
-func (o *Observer) successor(ctx context.Context, pid banyan.PID, name string) trouble {
-	t := trouble{What: "This process has exited", Why: fmt.Sprintf("%s is no longer running.", pid), Link: "processes?q=" + url.QueryEscape(name), Text: "Search the process list"}
-	if name == "" {
-		return t
+// exited is the page of a process that has no known successor. pid may be zero.
+func exited(pid banyan.PID, node banyan.Atom, name string) trouble {
+	t := trouble{What: "This process has exited", Link: "processes?q=" + url.QueryEscape(name), Text: "Search all nodes"}
+	if !pid.IsZero() {
+		t.Why = fmt.Sprintf("%s is no longer running. ", pid)
 	}
-	list, err := o.view.Processes(ctx, introspect.ProcessQuery{Filter: name, Sort: introspect.ByNewest, System: true})
-	if err != nil {
-		return t
+	if name != "" {
+		t.Why += fmt.Sprintf("%s has no single process named %s now. It may have finished or moved, or several have that name.",
+			node, name)
 	}
-	for _, p := range list.Rows {
-		if p.Name == name {
-			t.Why = fmt.Sprintf("But %s runs again, on %s.", name, p.PID.Node)
-			t.Link, t.Text = "process?pid="+url.QueryEscape(p.PID.String())+"&as="+url.QueryEscape(name), "See "+name
-			return t
-		}
-	}
-	t.Why += fmt.Sprintf(" No process is named %s now: its supervisor may have given up, or it has finished its work.", name)
 	return t
 }
 

@@ -2,7 +2,11 @@
 
 package observer
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/banyan-go/banyan/internal/ops"
+)
 
 // menuLayout lists the paths in the menu by group. The first group has no name, and also gets the sheets.
 var menuLayout = []struct {
@@ -11,14 +15,14 @@ var menuLayout = []struct {
 }{
 	{"", []string{"", "events", "logs"}},
 	{"Service", []string{"entities", jobsPath, runsPath}},
-	{"Runtime", []string{"processes", "tree", "tables", "groups"}},
+	{"Runtime", []string{"processes", "tree", "rosters", "tables", "groups"}},
 	{"Cluster", []string{"map", "load", "latency", "database"}},
 }
 
 // menuParents maps the path of a detail page to the menu entry that is marked while it is shown.
 var menuParents = map[string]string{
 	"process": "processes", "table": "tables", "rows": "database", runPath: runsPath,
-	"keys": "entities", "entity": "entities", "dead-letters": "entities",
+	"keys": "entities", "entity": "entities", "dead-letters": "entities", "roster": "rosters",
 }
 
 // menuGroup is a group of links in the menu.
@@ -57,6 +61,8 @@ func (o *Observer) hasSourceFor(path string) bool {
 		return o.showsDatabase()
 	case "entities", jobsPath:
 		return o.showsPagesOf(placeFeature)
+	case "rosters":
+		return o.features().has(ops.RosterFeature)
 	case runsPath:
 		return o.showsPagesOf(workflowFeature)
 	}

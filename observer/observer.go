@@ -79,6 +79,8 @@ type Observer struct {
 	entities entityview.Source // nil unless the Storage provides one
 
 	featureCache featureCache
+	submissions  submissions
+	served       []page // the built-in pages and the sheets
 }
 
 // New returns an Observer to mount in an existing HTTP server. To serve it on its own listener, use [Start]. If the

@@ -70,7 +70,7 @@ func TestEveryPage(t *testing.T) {
 			path += "?name=" + string(n.Name())
 		case "process", "act":
 			path += "?do=kill&pid=" + url.QueryEscape(pid.String())
-		case "table", "rows", "entities", "keys", "entity", "dead-letters", jobsPath, runsPath, runPath:
+		case "roster", "table", "rows", "entities", "keys", "entity", "dead-letters", jobsPath, runsPath, runPath:
 			continue // there is none
 		}
 		if w := request(h, "GET", path, withLink, nil); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Cannot show") {

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -41,6 +42,7 @@ var pages = []page{
 	{path: "load", menu: "Load", load: loadLoad},
 	{path: "tree", menu: "Supervision", load: loadTree},
 	{path: "processes", menu: "Processes", load: loadProcesses},
+	{path: "rosters", menu: "Rosters", load: loadRosters},
 	{path: "tables", menu: "Tables", load: loadTables},
 	{path: "database", menu: "Database", load: loadDatabase},
 	{path: "entities", menu: "Entities", load: loadEntities},
@@ -52,6 +54,7 @@ var pages = []page{
 	{path: "logs", menu: "Logs", needs: Inspector, load: loadLogs},
 	{path: "node", load: loadNode},
 	{path: "process", load: loadProcess},
+	{path: "roster", load: loadRoster},
 	{path: "table", needs: Inspector, load: loadTable},
 	{path: "rows", needs: Inspector, load: loadRows},
 	{path: "keys", needs: Inspector, load: loadKeys},
@@ -62,8 +65,9 @@ var pages = []page{
 	{path: "act", needs: Operator, load: loadAct},
 }
 
-// templates are one set for each page: what all share, and its own.
-var templates = func() map[string]*template.Template {
+// templates are one set for each page: what all share, and its own. Every program of package boot links them, and few
+// show a page.
+var templates = sync.OnceValue(func() map[string]*template.Template {
 	shared := template.Must(template.New("").Funcs(functions).ParseFS(files, "files/layout.html", "files/parts.html"))
 	all := map[string]*template.Template{"sheet": template.Must(template.Must(shared.Clone()).ParseFS(files, "files/sheet.html"))}
 	for _, p := range pages {
@@ -71,7 +75,7 @@ var templates = func() map[string]*template.Template {
 		all[name] = template.Must(template.Must(shared.Clone()).ParseFS(files, "files/"+name+".html"))
 	}
 	return all
-}()
+})
 
 func (p page) template() string {
 	switch {
@@ -95,18 +99,20 @@ func (o *Observer) routes() {
 		p := page{path: s.Path, menu: s.Title, sheet: &s, load: func(ctx context.Context, _ *Observer, _ url.Values, _ visitor) (any, error) { return s.Show(ctx) }}
 		list = slices.Insert(slices.Clone(list), 1, p) // behind the overview
 	}
+	o.served = list
 	for _, p := range list {
 		at := "GET /" + p.path
 		if p.path == "" {
 			at += "{$}" // and nothing below it
 		}
-		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p, list))))
+		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p))))
 	}
 	action := func(h http.Handler) http.Handler { return refuseCrossOrigin(o.fromOriginOfLogin, h) }
 	o.mux.Handle("POST /act", action(o.guard(Operator, o.act)))
 	o.mux.Handle("POST /profile", action(o.guard(Inspector, o.profile)))
 	o.mux.Handle("POST /login", http.MaxBytesHandler(refuseCrossOrigin(o.postsSecret, http.HandlerFunc(o.login)), maxLogin))
 	if o.hasLogin() { // two words, so that it does not collide with the path of a Sheet
+		o.mux.Handle("POST /log-out", action(http.HandlerFunc(o.logOut)))
 		o.mux.HandleFunc("GET /log-in", func(w http.ResponseWriter, _ *http.Request) {
 			o.write(w, http.StatusOK, frame{Title: "Log in", Body: "<h1>Log in</h1>", Login: true})
 		})
@@ -142,12 +148,15 @@ func (o *Observer) guard(needs Role, h func(http.ResponseWriter, *http.Request, 
 			o.refuse(w, r, why)
 		case v.role < needs:
 			why := fmt.Sprintf("This requires the role %s, and yours is %s. %s", needs, v.role, o.roleRemedy())
-			o.problem(w, v, http.StatusForbidden, "Permission denied", why)
+			o.problem(w, v, http.StatusForbidden, trouble{What: "Permission denied", Why: why})
 		default:
 			h(w, o.attribute(r, v), v)
 		}
 	})
 }
+
+// noPage is the path of a frame in which no entry of the menu is marked.
+const noPage = "/"
 
 // frame is what the layout needs.
 type frame struct {
@@ -160,6 +169,8 @@ type frame struct {
 	Login                  bool
 	Remedy                 string // see roleRemedy
 	HasLogin               bool
+	CanLogOut              bool
+	Next                   string // the page to show after a login
 }
 
 // Menu entries for the template.
@@ -175,7 +186,7 @@ func (v visitor) May(role string) bool {
 	return v.role >= map[string]Role{"inspect": Inspector, "act": Operator}[role]
 }
 
-func (o *Observer) show(p page, all []page) func(http.ResponseWriter, *http.Request, visitor) {
+func (o *Observer) show(p page) func(http.ResponseWriter, *http.Request, visitor) {
 	return func(w http.ResponseWriter, r *http.Request, v visitor) {
 		o.refreshFeatures()
 		q := r.URL.Query()
@@ -190,7 +201,7 @@ func (o *Observer) show(p page, all []page) func(http.ResponseWriter, *http.Requ
 			_, _ = io.WriteString(w, string(body)) // who looks may have gone
 		default:
 			body, title, code := o.body(introspect.AtOnce(r.Context()), p, q, v)
-			o.write(w, code, frame{Title: title, Menu: o.menuOf(all, v.role), Path: p.path, Who: v, Live: p.pause(q), Body: body})
+			o.write(w, code, frame{Title: title, Menu: o.menuOf(o.served, v.role), Path: p.path, Who: v, Live: p.pause(q), Body: body})
 		}
 	}
 }
@@ -217,9 +228,10 @@ func (p page) pause(q url.Values) time.Duration {
 func (o *Observer) write(w http.ResponseWriter, code int, f frame) {
 	f.Cluster, f.Prefix = o.opts.Title, linkBase
 	f.Remedy = o.roleRemedy()
+	f.CanLogOut = o.hasLogin()
 	f.HasLogin = o.hasLogin() && o.secret == ""
 	var b bytes.Buffer
-	if err := templates["overview"].ExecuteTemplate(&b, "layout", f); err != nil {
+	if err := templates()["overview"].ExecuteTemplate(&b, "layout", f); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
@@ -260,7 +272,7 @@ func (o *Observer) load(ctx context.Context, p page, q url.Values, v visitor, re
 // render makes a page of what was asked for. name is main, or trouble.
 func (p page) render(in input, name string, code int) made {
 	var b, title bytes.Buffer
-	t := templates[p.template()]
+	t := templates()[p.template()]
 	if err := t.ExecuteTemplate(&b, name, in); err != nil {
 		return made{body: template.HTML(template.HTMLEscapeString("Cannot render this page: " + err.Error())), title: "Page error", code: http.StatusInternalServerError}
 	}
@@ -343,17 +355,22 @@ func jsonError(code int, why string) made {
 }
 
 // refuse asks for a secret, unless the program authenticates.
-func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
+func (o *Observer) refuse(w http.ResponseWriter, r *http.Request, why string) {
 	in := input{Data: trouble{What: "Access denied", Why: why}}
 	var b bytes.Buffer
-	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", in) // it is made of text
-	o.write(w, http.StatusForbidden, frame{Title: "Access denied", Body: template.HTML(b.String()), Login: o.hasLogin()})
+	_ = templates()["sheet"].ExecuteTemplate(&b, "trouble", in) // it is made of text
+	next := r.PostForm.Get("next")                              // after an incorrect secret; the body of another request is not read
+	if r.Method == http.MethodGet {
+		next = strings.TrimPrefix(r.URL.Path, "/") + "?" + r.URL.RawQuery
+	}
+	o.write(w, http.StatusForbidden,
+		frame{Title: "Access denied", Body: template.HTML(b.String()), Login: o.hasLogin(), Next: o.ownPage(next)})
 }
 
 // problem shows an error as a page.
-func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, what, why string) {
+func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, t trouble) {
 	var b bytes.Buffer
-	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: linkBase, Data: trouble{What: what, Why: why}}) // it is made of text
+	_ = templates()["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: linkBase, Data: t}) // it is made of text
 	login := code == http.StatusForbidden && o.hasLogin() && o.secret == ""
-	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: []menuGroup{{Pages: pages[:1]}}, Login: login})
+	o.write(w, code, frame{Title: t.What, Who: v, Body: template.HTML(b.String()), Menu: o.menuOf(o.served, v.role), Path: noPage, Login: login})
 }

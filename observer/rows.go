@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/url"
 	"slices"
 	"strings"
@@ -110,33 +109,4 @@ func cut(s string) string {
 		return string(r[:rowBytes]) + "..."
 	}
 	return s
-}
-
-// logsPage is what nodes have logged, the newest first.
-type logsPage struct {
-	introspect.Logs
-	node  banyan.Atom
-	level string
-	names []banyan.Atom
-}
-
-// What was chosen, and can be.
-func (v logsPage) Node() banyan.Atom    { return v.node }
-func (v logsPage) Names() []banyan.Atom { return v.names }
-func (v logsPage) Level() string        { return v.level }
-func (v logsPage) Levels() []string     { return []string{"DEBUG", "INFO", "WARN", "ERROR"} }
-
-const maxLogged = 200
-
-func loadLogs(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
-	v := logsPage{node: banyan.Atom(q.Get("node")), names: o.names(ctx)}
-	level := slog.LevelInfo
-	if s := q.Get("level"); s != "" && level.UnmarshalText([]byte(s)) != nil {
-		level = slog.LevelInfo
-	}
-	v.level = level.String()
-	var err error
-	v.Logs, err = o.view.Logs(ctx, v.node, level, maxLogged)
-	slices.Reverse(v.Rows)
-	return v, err
 }

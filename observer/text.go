@@ -177,9 +177,9 @@ func tone(v any) string {
 	switch fmt.Sprint(v) {
 	case "up", "running", "link up", "cleared":
 		return "good"
-	case "draining", "suspect", "joining", "suspended", "leaving", "link down", "waiting", "WARN":
+	case "draining", "suspect", "joining", "suspended", "leaving", "link down", "waiting", "moving", "WARN":
 		return "warn"
-	case "alarm", "crash", "stuck", "dead", "unreachable", "ERROR":
+	case "alarm", "crash", "stuck", "dead", "unreachable", "failing", notRunning, "ERROR":
 		return "bad"
 	}
 	return ""
@@ -226,7 +226,11 @@ func spark(values []float64) template.HTML {
 // escape it, which for hundreds of links takes longer than to read 100,000 processes.
 func branchLink(prefix string, b *branch) template.HTML {
 	pid, escape := b.PID.String(), template.HTMLEscapeString
-	address := prefix + "/process?pid=" + url.QueryEscape(pid) + "&as=" + url.QueryEscape(b.Name)
+	which := "pid=" + url.QueryEscape(pid)
+	if b.PID.IsZero() { // the page shows its crashes
+		pid, which = "", "node="+url.QueryEscape(string(b.node))
+	}
+	address := prefix + "/process?" + which + "&as=" + url.QueryEscape(b.Name)
 	return template.HTML(`<a href="` + escape(address) + `" title="` + escape(clean(b.Kind+" "+pid)) + `">` + escape(clean(b.Name)) + `</a>`)
 }
 

@@ -119,7 +119,7 @@ func (o *Observer) confirmRun(ctx context.Context, want deed) (confirmation, err
 		Then: "Its function is called now, and a failing step is attempted again. Finished steps are not repeated."}
 	if want.Do == cancelRun {
 		c.Title, c.Then = "Cancel", "Its waits end, its children are canceled, and its steps are undone. "+
-			"An attempt that is under way is not interrupted, so the run may still complete."
+			"An attempt that is under way is interrupted only if its step is interruptible, so the run may still complete."
 	}
 	if run.Problem != "" {
 		c.Consequence = []string{"It may stay parked until this is fixed: " + cut(run.Problem)}

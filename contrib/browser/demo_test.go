@@ -64,8 +64,7 @@ func TestDemo(t *testing.T) {
 	do(t, ctx, "kill", chromedp.Click(chromedp.CSS(`a[href*="do=kill"]`)))
 	until(t, ctx, "the question says what will happen", `document.body.innerText.includes("starts it again")`)
 	do(t, ctx, "yes", chromedp.Click(chromedp.CSS(`form button.danger`)))
-	until(t, ctx, "it runs again", `document.body.innerText.includes("worker_1 runs again")`)
-	do(t, ctx, "its successor", chromedp.Click(chromedp.CSS(`main .trouble a`)))
+	until(t, ctx, "it runs again", `document.body.innerText.includes("This process has taken its place")`)
 	until(t, ctx, "the successor's page", `document.querySelector("h1")?.textContent.startsWith("worker_1")`)
 	if now := ask[string](t, ctx, `document.querySelector("main code").textContent`); now == was {
 		t.Errorf("it is still %s", now)

@@ -16,17 +16,20 @@ import (
 	"github.com/banyan-go/banyan/observer"
 )
 
-func (s site) post(role observer.Role, form url.Values, fetchSite string, code int) {
+func (s site) post(role observer.Role, form url.Values, fetchSite string, code int) string {
 	s.t.Helper()
 	r := httptest.NewRequest("POST", "/act", strings.NewReader(form.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Sec-Fetch-Site", fetchSite)
-	s.serve(role, r, code)
+	return s.serve(role, r, code)
 }
 
 // hiddenFields returns the form of a confirmation page.
 func hiddenFields(body string) url.Values {
 	form := url.Values{}
+	if m := regexp.MustCompile(`action="\./act\?([^"]*)"`).FindStringSubmatch(body); m != nil {
+		form, _ = url.ParseQuery(m[1]) // if it is invalid, the action fails
+	}
 	for _, m := range regexp.MustCompile(`type="hidden" name="(\w+)" value="([^"]*)"`).FindAllStringSubmatch(body, -1) {
 		form.Set(m[1], m[2])
 	}

@@ -62,6 +62,11 @@ func TestWorkflowPages(t *testing.T) {
 		s.get(observer.Inspector, "/workflow-runs", 200, "annika0", "bank closed")
 		s.get(observer.Inspector, run+"&format=json", 200, `"status": "parked"`)
 
+		if err := order.Start(s.On(0), "two\nlines", 0); err != nil {
+			t.Error(err)
+		}
+		s.get(observer.Operator, "/act?do=cancel-run&run=order/two%0Alines", 200, `action="./act?run=order%2ftwo%0alines"`)
+
 		fixed.Store(true)
 		retry := links(s.get(observer.Operator, run, 200, "blocked", "1 failed attempt"), `class="button"`)[0]
 		form = hiddenFields(s.get(observer.Operator, retry, 200))
@@ -69,6 +74,7 @@ func TestWorkflowPages(t *testing.T) {
 		s.Pass(3 * time.Second)
 		s.get(observer.Inspector, "/workflow-runs?status=canceled", 200, "annika0")
 		s.get(observer.Operator, retry, 404, "has finished")
+		form.Del("once") // with it, this would be the second of two clicks
 		s.post(observer.Operator, form, "same-origin", 409)
 		if body := s.get(observer.Viewer, "/events", 200, "cancel of a run", "retry of a run"); strings.Contains(body, "annika") {
 			t.Errorf("the events show a viewer an id:\n%s", body)
