@@ -16,7 +16,7 @@ var helpGroups = []struct {
 	{"start", "Getting started:", []string{"demo", "new"}},
 	{"cluster", "Cluster:", []string{"call", "links", "node", "ping"}},
 	{"data", "Entities and data:", []string{"backup", "db", "dead", "entity", "job", "place", "table", "workflow"}},
-	{"processes", "Processes:", []string{"groups", "names", "pools", "proc", "ps", "routers", "tree"}},
+	{"processes", "Processes:", []string{"groups", "names", "pools", "proc", "ps", "rosters", "routers", "tree"}},
 	{"monitoring", "Monitoring and debugging:", []string{"alarms", "audit", "events", "logs", "observer", "top", "trace"}},
 }
 

@@ -35,7 +35,7 @@ func root() *cobra.Command {
 		SilenceErrors: true, // main prints it
 	}
 	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), logsCommand(), observerCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
-		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
+		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), rostersCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)
 	c.PersistentPreRunE = refuseBlanks
