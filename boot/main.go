@@ -15,12 +15,14 @@ import (
 	"github.com/banyan-go/banyan/boot/internal/lifecycle"
 	"github.com/banyan-go/banyan/internal/memory"
 	"github.com/banyan-go/banyan/internal/setting"
+	"github.com/banyan-go/banyan/observer"
 )
 
 // Main starts a node that is configured by command-line flags, and calls run as the node's first process. It does
 // not return. It defines the flags -node, -cluster, -cookie-file, -join, -gossip and -epmd in [flag.CommandLine],
-// which it then parses; see [Config] for their meaning. It also defines -port and -tls, each unless the program
-// already has a flag of that name.
+// which it then parses; see [Config] for their meaning. It also defines -port, -tls and -observer, each unless the
+// program already has a flag of that name. -observer is an address on which the node serves the pages of package
+// observer, to a viewer with the link that it prints. The banyan command works without a flag.
 //
 // If run returns nil, its process stays alive, keeps its links and tables, and discards messages. On SIGTERM or
 // Ctrl-C the node drains for up to 20 seconds, and the program exits with status 0. It exits with status 1 if the
@@ -33,15 +35,21 @@ import (
 // its votes during the drain, and is closed last.
 func Main(run func(self *banyan.Self) error) {
 	memory.KeepHeadroom()
-	c, port := parseFlags(flag.CommandLine, os.Args[1:])
-	if err := serve(c, port, run); err != nil {
+	c, options := parseFlags(flag.CommandLine, os.Args[1:])
+	if err := serve(c, options, run); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	os.Exit(0)
 }
 
-func parseFlags(flags *flag.FlagSet, args []string) (c Config, port int) {
+// mainOptions are the flags that have no field in Config.
+type mainOptions struct {
+	port     int    // for other nodes; 0 is any
+	observer string // its address; "" for none
+}
+
+func parseFlags(flags *flag.FlagSet, args []string) (c Config, options mainOptions) {
 	flags.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
 	flags.StringVar(&c.Cluster, "cluster", "", "a `name` that all nodes share (default: the program's name)")
 	flags.StringVar(&c.CookieFile, "cookie-file", "", "the `file` with the secret of all nodes (default ~/.erlang.cookie)")
@@ -49,22 +57,31 @@ func parseFlags(flags *flag.FlagSet, args []string) (c Config, port int) {
 	flags.IntVar(&c.EPMDPort, "epmd", 0, "the `port` of the port mapper (default: ERL_EPMD_PORT, or 4369)")
 	join := flags.String("join", "", "comma-separated `hosts` of nodes on other machines")
 	if flags.Lookup("port") == nil {
-		flags.IntVar(&port, "port", 0, "the `port` for connections from other nodes (default: any free one)")
+		flags.IntVar(&options.port, "port", 0, "the `port` for connections from other nodes (default: any free one)")
 	}
 	if flags.Lookup("tls") == nil {
 		flags.StringVar(&c.TLS, "tls", "", "encrypt connections between nodes: a `file` like Erlang's -ssl_dist_optfile")
 	}
+	if flags.Lookup("observer") == nil {
+		flags.StringVar(&options.observer, "observer", "", "a listen `address` for the observer, such as 127.0.0.1:4040")
+	}
 	_ = flags.Parse(args) // flag.CommandLine exits on an error
 	c.Join = setting.Nodes(*join)
-	return c, port
+	return c, options
 }
 
-func serve(c Config, port int, run func(*banyan.Self) error) error {
-	members, err := c.startOn(context.Background(), port)
+func serve(c Config, options mainOptions, run func(*banyan.Self) error) error {
+	members, err := c.startOn(context.Background(), options.port)
 	if err != nil {
 		return err
 	}
 	node := members.Node()
+	if options.observer != "" {
+		if _, err := observer.Start(node, options.observer, observer.Options{}); err != nil { // it stops with the node
+			err = fmt.Errorf("boot: -observer needs a free address such as 127.0.0.1:4040: %w", err)
+			return errors.Join(err, lifecycle.Stop(node.Context(context.Background()), node))
+		}
+	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	defer signal.Stop(signals)

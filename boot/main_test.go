@@ -36,7 +36,7 @@ func TestExitOfFirstProcess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			group := harness.New(t)
 			harness.SetHome(t, group.Dir)
-			err := serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, 0, c.run)
+			err := serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, mainOptions{}, c.run)
 			if !errors.Is(err, c.want) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}

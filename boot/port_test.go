@@ -14,7 +14,7 @@ func TestPort(t *testing.T) {
 	group := harness.New(t)
 	harness.SetHome(t, group.Dir)
 	port := group.Port()
-	harness.Check(t, serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, port, func(self *banyan.Self) error {
+	harness.Check(t, serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, mainOptions{port: port}, func(self *banyan.Self) error {
 		return cmp.Or(harness.Listens(port)(self), banyan.ErrNormal)
 	}))
 }

@@ -66,7 +66,7 @@ var rooms = []room{
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
 	{"internal/httpserve", []string{"sysmon", "internal/pace"}, "boot and service share it, so it must not link the database"},
-	{"boot", []string{"", "internal/httpserve", "app", "supervisor", "dist", "cluster", "pg", "sysmon", "health"}, "it starts a node for programs without a database"},
+	{"boot", []string{"", "internal/httpserve", "app", "supervisor", "dist", "cluster", "pg", "sysmon", "health", "observer"}, "it starts a node for programs without a database"},
 	{"boot/boottest", []string{"", "boot", "banyantest", "cluster"}, "it runs the nodes of boot in tests"},
 	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
 	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
