@@ -59,7 +59,7 @@ func (p *Self) Logger() *slog.Logger {
 
 // title names the process for people: kind/key for an entity, or else its name or pid.
 func (p *Self) title() string {
-	p.expose()
+	p.expose(nameExposed)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.ext == nil || len(p.ext.names) == 0 {

@@ -127,7 +127,7 @@ func (p *Self) ownHandle(state reflect.Type) *handle {
 	if err := p.understands(state); err != nil {
 		panic(fmt.Sprintf("banyan: Me[%v] was called in a process with a different state type: %v", state, p.kind.name))
 	}
-	p.expose()
+	p.expose(pidExposed)
 	return &p.handle
 }
 

@@ -120,11 +120,6 @@ func (q systemQuery) Call(_ Foreign, self *Self) (any, error) {
 		if err := Defer[any](self).Reply(okAtom); err != nil {
 			return nil, err // who has given up does not resume it
 		}
-		if g := self.gate(); g != nil { // it holds the reply until the turn ends
-			if err := g.End(turn.Outcome{}); err != nil {
-				self.Stop(err)
-			}
-		}
 		self.serveSystem()
 		return nil, nil
 	case SystemResume:
@@ -183,6 +178,9 @@ func (p *Self) suspended() bool {
 func (p *Self) serveSystem() {
 	from := caller{p.node, p, p.co.Load()}
 	for first := true; !p.stopped; first = false {
+		if g := p.gate(); g != nil { // it holds the last reply until the turn ends
+			p.closeTurn(g, turn.Outcome{})
+		}
 		w := newWaiter(from)
 		p.mu.Lock()
 		if p.dead.Load() || !first && p.ext.suspended == nil {

@@ -102,7 +102,7 @@ type interrupter interface{ interrupt(reason error) }
 
 // PID is the process's number.
 func (p *Self) PID() PID {
-	p.expose()
+	p.expose(pidExposed)
 	return p.pid
 }
 

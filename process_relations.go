@@ -30,7 +30,7 @@ type relations struct {
 	gate         gate              // see package turn
 	formerGate   gate              // replaces gate once the process has been killed
 	interrupted  bool              // user code has seen an exit signal
-	exposed      bool              // see expose
+	exposed      exposure          // see expose
 	requestStops bool              // see RequestStops
 	leave        func([]Leftover)  // see Leftovers
 	idleStop     *idleStop

@@ -57,18 +57,32 @@ func (r *record) query(stamp string) turn.Query {
 	return turn.Query{Type: r.name, MayBeReadOnly: r.mayBeReadOnly, Stamp: stamp}
 }
 
-// expose notes that code has learned the PID or the name of a server with a gate.
-func (p *Self) expose() { p.swapExposed(true) }
+// exposure is what code has learned of a server with a gate.
+type exposure uint8
 
-// swapExposed must be called without mu.
-func (p *Self) swapExposed(now bool) (was bool) {
+const (
+	nameExposed exposure = 1 << iota
+	pidExposed
+)
+
+// expose must be called without mu.
+func (p *Self) expose(what exposure) {
 	if p.hooks&hookGate == 0 {
-		return false
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if r := p.ext; r != nil {
-		was, r.exposed = r.exposed, now
+		r.exposed |= what
+	}
+}
+
+// takeExposed implements internals.TakeExposed.
+func (p *Self) takeExposed() (was bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r := p.ext; r != nil {
+		was, r.exposed = r.exposed != 0, 0
 	}
 	return was
 }
@@ -92,7 +106,7 @@ func (p *Self) entangled() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := p.ext
-	return r != nil && (r.exposed || len(r.names) > 1 || len(r.links)+len(r.monitors)+len(r.nodes) > 0)
+	return r != nil && (r.exposed&pidExposed != 0 || len(r.names) > 1 || len(r.links)+len(r.monitors)+len(r.nodes) > 0)
 }
 
 // inert implements turn.Runtime.Inert.

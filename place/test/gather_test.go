@@ -135,6 +135,7 @@ func TestGatherAndSpreadFailNoCall(t *testing.T) {
 			g.must(unsaved.Of(fmt.Sprint(key)), addCents(1))
 		}
 		g.run("ordinary", func(_ *purse, self *banyan.Self) error { // none of this is lasting work
+			self.Logger().Debug("ordinary")
 			_, err := banyan.Call(self, g.purses.Of("called"), plainly{addCents(1)})
 			return errors.Join(err, place.Post(self, g.purses.Of("posted"), addCents(1)),
 				place.Remind(self, "soon", time.Now().Add(time.Second), addCents(1)))
