@@ -167,14 +167,16 @@ func (q processQuery) here(ctx context.Context, s *inspector) (Detail, error) {
 		return d, err
 	}
 	crashes := slices.DeleteFunc(s.node.Crashes(), func(c banyan.Crash) bool { return !isCalled(q.Name, c.Name, c.Label) })
-	kind := "" // children of different supervisors may have the same name
+	var last banyan.Crash // of q.PID, or else the latest; zero if there is none
 	if i := slices.IndexFunc(crashes, func(c banyan.Crash) bool { return c.PID == q.PID }); i >= 0 {
-		kind = crashes[i].Kind
-		crashes = slices.DeleteFunc(crashes, func(c banyan.Crash) bool { return c.Kind != kind })
+		last = crashes[i]
+	} else if len(crashes) > 0 {
+		last = crashes[len(crashes)-1]
 	}
+	crashes = slices.DeleteFunc(crashes, func(c banyan.Crash) bool { return c.Kind != last.Kind })
 	var named []banyan.PID
 	s.node.Samples(func(x *banyan.Sample) bool {
-		if isCalled(q.Name, x.Name, x.Label) && (kind == "" || x.Kind == kind) {
+		if isCalled(q.Name, x.Name, "") || isCalled(q.Name, "", x.Label) && mayReplace(x, last) {
 			named = append(named, x.PID)
 		}
 		return len(named) < 2
@@ -189,12 +191,22 @@ func (q processQuery) here(ctx context.Context, s *inspector) (Detail, error) {
 	if len(named) > 1 || len(crashes) == 0 {
 		return Detail{}, err
 	}
-	last := crashes[len(crashes)-1]
+	last = crashes[len(crashes)-1]
 	d = Detail{Process: Process{PID: last.PID, Name: q.Name, Kind: last.Kind}}
 	for _, c := range slices.Backward(crashes[max(len(crashes)-maxCrashes, 0):]) {
 		d.Crashes = append(d.Crashes, sendableCrash(c))
 	}
 	return d, nil
+}
+
+// mayReplace reports whether a child can be the restart of one with its label, whose crash may be zero. The children of
+// different supervisors and rosters may have the same label.
+func mayReplace(child *banyan.Sample, crash banyan.Crash) bool {
+	if crash.PID.IsZero() {
+		return child.Restarts > 0
+	}
+	const plainKind = "process"
+	return (child.Kind == crash.Kind || child.Plain && crash.Kind == plainKind) && !child.Started.Before(crash.At)
 }
 
 // isCalled reports whether a process with a registered name and a label is shown under name.

@@ -24,8 +24,8 @@ var functions = template.FuncMap{
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
 	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due, "ms": latencyText,
-	"percentile": percentileText,
-	"runtone":    runTone, "took": timeTaken, "preview": valuePreview,
+	"percentile": percentileText, "isname": isName,
+	"runtone": runTone, "took": timeTaken, "preview": valuePreview,
 }
 
 // beginning is the first part of a text that is too long for a row, as one with a stack; "" of one that is not.
@@ -233,6 +233,9 @@ func branchLink(prefix string, b *branch) template.HTML {
 	address := prefix + "/process?" + which + "&as=" + url.QueryEscape(b.Name)
 	return template.HTML(`<a href="` + escape(address) + `" title="` + escape(clean(b.Kind+" "+pid)) + `">` + escape(clean(b.Name)) + `</a>`)
 }
+
+// isName reports whether the subject of an alarm is a process's name, and neither a Go type nor a kind of entities.
+func isName(on string) bool { return !strings.ContainsAny(on, "./") }
 
 // dict hands several values to a template.
 func dict(pairs ...any) (map[string]any, error) {

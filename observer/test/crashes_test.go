@@ -3,6 +3,7 @@
 package observer_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/url"
@@ -88,5 +89,26 @@ func TestPagesOfOneNodeSaySo(t *testing.T) {
 	withSite(t, func(s site) {
 		s.get(observer.Viewer, "/events?node=n1@sim", 200, "No alarms on n1@sim", "See all nodes")
 		s.get(observer.Viewer, "/tables?node=n1@sim", 200, "n1@sim has no ets table")
+	})
+}
+
+func TestLinkDoesNotFollowANamesake(t *testing.T) {
+	withSite(t, func(s site) {
+		s.supervisePrinter(0, supervisor.Backoff(time.Minute, time.Hour))
+		s.supervisePrinter(0, supervisor.Backoff(time.Minute, time.Hour))
+		s.Pass(time.Second)
+		s.get(observer.Operator, s.crashPrinter(0), 200, "not running", "out of paper")
+	})
+}
+
+func TestLinkFollowsAPlainProcess(t *testing.T) {
+	withSite(t, func(s site) {
+		child := supervisor.Process("printer", func(self *banyan.Self) error {
+			_, err := self.Receive(self)
+			return cmp.Or(err, errors.New("out of paper"))
+		})
+		_, err := supervisor.New("office", supervisor.OneForOne, child).Start(s.Service(0).Node)
+		harness.Check(t, err)
+		s.get(observer.Viewer, s.crashPrinter(0), 200, "has taken its place")
 	})
 }
