@@ -66,7 +66,8 @@ func TestGatheredClusterMeetsABurst(t *testing.T) {
 		c.expectNoFailure(fmt.Sprint("from ", from), burst.Between(from, from+2*time.Second))
 	}
 	burst.stop()
-	if gathered, spread := c.logged(gatheredLine), c.logged("spreading entities"); len(gathered) != 1 || len(spread) == 0 {
+	gathered, spread := c.logged(gatheredLine), c.logged("spreading entities")
+	if len(gathered) != len(c.Nodes) || len(spread) == 0 {
 		t.Errorf("the nodes have logged %q and %q", gathered, spread)
 	}
 	c.expectIntact()
