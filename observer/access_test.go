@@ -37,7 +37,7 @@ func TestLogOut(t *testing.T) {
 	cookie := given.Name + "=" + given.Value
 	request(h, "POST", "/log-out", here, nil, "Cookie", cookie, "Sec-Fetch-Site", "cross-site")
 	if body := request(h, "GET", "/tree", here, nil, "Cookie", cookie).Body.String(); !strings.Contains(body, "Log out") {
-		t.Fatalf("another site has ended the session, or there is no button:\n%s", body)
+		t.Fatalf("another site has ended the session, or the button is missing:\n%s", body)
 	}
 	request(h, "POST", "/log-out", here, nil, "Cookie", cookie, "Sec-Fetch-Site", "same-origin")
 	if code := request(h, "GET", "/tree", here, nil, "Cookie", cookie).Code; code != http.StatusForbidden {

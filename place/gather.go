@@ -61,6 +61,18 @@ func (a *activation) noteLastingWork() {
 	}
 }
 
+// meterTurn counts the turn that ends now. Its time includes encoding the state, and not the wait for its commit.
+func (a *activation) meterTurn() {
+	if a.turnBegan == 0 {
+		return
+	}
+	if !a.tenure.lasting.Load() && hooks.Entangled(a.self) {
+		a.noteLastingWork()
+	}
+	a.tenure.p.workMeter.ran(a.turnBegan)
+	a.turnBegan = 0
+}
+
 // GoroutineStarted is called by Self.Go.
 func (a *activation) GoroutineStarted() { a.noteLastingWork() }
 

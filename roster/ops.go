@@ -5,10 +5,10 @@ package roster
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/ops"
 )
 
@@ -77,7 +77,7 @@ func (b backend) Keys(q ops.KeyQuery) (page ops.RosterKeys) {
 	limit, search := min(max(q.Limit, 1), ops.MaxKeys), strings.ToLower(strings.TrimSpace(q.Search))
 	after := ops.RosterKey{Key: q.After, Status: q.AfterStatus}
 	trim := func() {
-		slices.SortFunc(page.Rows, compareKeys)
+		coldsort.Sort(page.Rows, compareKeys)
 		if len(page.Rows) > limit {
 			page.Rows, page.More = page.Rows[:limit], true
 		}

@@ -153,7 +153,7 @@ func TestWorkerHasOneLoopAfterAMove(t *testing.T) {
 	})
 }
 
-// Node b starts the pool by itself, and its host follows node a before the last worker has started. As b may put
+// Node b starts the pool alone, and its host follows node a before the last worker has started. As b may put
 // workers on no other node, only its own host can tell it.
 func TestPoolIsDeposedWhileItStarts(t *testing.T) {
 	runMill(t, 1, time.Millisecond, 4, four[:1], func(m *mill) {
