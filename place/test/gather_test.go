@@ -336,3 +336,30 @@ func TestNoShardReturnsToTheOldBuild(t *testing.T) {
 		}
 	})
 }
+
+// Each reply takes longer than a move would wait for it.
+func TestLastingWorkOnAllShardsFailsNoCall(t *testing.T) {
+	withGathering(t, func(g *gathering) {
+		stop := g.write()
+		pass(30 * time.Second)
+		stop()
+		g.expectGathered("before")
+		slow := do(func(p *purse, self *banyan.Self) error {
+			p.Cents++
+			reply := banyan.Defer[purseView](self)
+			time.AfterFunc(40*time.Second, func() { _ = reply.Reply(purseView{}) })
+			return nil
+		})
+		var callers sync.WaitGroup
+		for key := range 48 {
+			callers.Go(func() {
+				for range 2 {
+					if _, err := g.try(g.purses.Of(fmt.Sprint(key)), slow); err != nil {
+						t.Errorf("key %d: %v", key, err)
+					}
+				}
+			})
+		}
+		callers.Wait()
+	})
+}
