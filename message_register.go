@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,6 +29,8 @@ var wire struct {
 	// Looked up for each message from another node. Written with mu held.
 	tagged  readmostly.Map[tagKey, *record]
 	structs readmostly.Map[structKey, *record]
+	// interfaces has the server types of the keys that are interfaces. It is replaced, and never changed.
+	interfaces atomic.Pointer[[]reflect.Type]
 
 	registrations atomic.Uint64 // of messages and types; see wireCheck
 
@@ -60,6 +63,13 @@ type codedError struct {
 type constructor struct {
 	args  *SpawnArgs
 	start func(by Spawner, args any, opts []SpawnOption) (PID, error)
+}
+
+func wireInterfaces() []reflect.Type {
+	if list := wire.interfaces.Load(); list != nil {
+		return *list
+	}
+	return nil
 }
 
 // RegisterCall lets a call cross nodes, together with every type that the message and its reply contain. The server and the
@@ -145,6 +155,9 @@ func register(r *record, name string) {
 	w := &wireName{fields: typereg.Fields(t)}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
+	if known := wireInterfaces(); r.server.Kind() == reflect.Interface && !slices.Contains(known, r.server) {
+		wire.interfaces.Store(new(append(slices.Clip(known), r.server)))
+	}
 	if form == typereg.Struct {
 		w.strct = wireTag
 		key := structKey{r.server, r.kind, w.strct}

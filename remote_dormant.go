@@ -44,7 +44,7 @@ func (n *Node) holdCall(l *remoteNode, s *Signal, q *Self) bool {
 		return false
 	}
 	w, state := n.dormant(s, q)
-	if state != s.Body.Type.r.server {
+	if !s.Body.Type.r.isFor(state) {
 		return false
 	}
 	w.Wake(s.Name, &heldCall{l: l, s: *s, until: n.in(s.Body.Timeout)})

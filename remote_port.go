@@ -82,7 +82,9 @@ func (t *Target) Lookup(call bool, tag Atom, arity int) *MessageType {
 	if r, ok := wire.tagged.Load(tagKey{t.server, kindOf(call), tag, arity}); ok {
 		return &r.asType
 	}
-	return nil
+	return t.lookupByInterface(func(server reflect.Type) (*record, bool) {
+		return wire.tagged.Load(tagKey{server, kindOf(call), tag, arity})
+	})
 }
 
 // LookupStruct finds the message type for the __struct__ of a map.
@@ -90,7 +92,27 @@ func (t *Target) LookupStruct(call bool, name string) *MessageType {
 	if r, ok := wire.structs.Load(structKey{t.server, kindOf(call), name}); ok {
 		return &r.asType
 	}
+	return t.lookupByInterface(func(server reflect.Type) (*record, bool) {
+		return wire.structs.Load(structKey{server, kindOf(call), name})
+	})
+}
+
+// lookupByInterface finds a message whose method takes an interface that the server implements, as a local call does.
+func (t *Target) lookupByInterface(find func(server reflect.Type) (*record, bool)) *MessageType {
+	for _, server := range wireInterfaces() {
+		if r, ok := find(server); ok && r.isFor(t.server) {
+			return &r.asType
+		}
+	}
 	return nil
+}
+
+// isFor reports whether a server with the given state takes the message. server may be nil.
+func (r *record) isFor(server reflect.Type) bool {
+	if server == r.server {
+		return true
+	}
+	return server != nil && r.server.Kind() == reflect.Interface && server.Implements(r.server)
 }
 
 func kindOf(call bool) recordKind {
@@ -310,7 +332,7 @@ func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
 
 // misses reports whether a message was decoded for a server of another type than q: the name that it was sent to has
 // changed hands since.
-func (b *Body) misses(q *Self) bool { return b.Type != nil && b.Type.r.server != q.kind.server }
+func (b *Body) misses(q *Self) bool { return b.Type != nil && !b.Type.r.isFor(q.kind.server) }
 
 // sizeOfAny is what a value counts in a mailbox.
 func sizeOfAny(v *any) uint32 { return uint32(min(anyPayload().plan.Size(unsafe.Pointer(v)), 1<<31)) }
