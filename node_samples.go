@@ -109,13 +109,16 @@ func (p *Self) sample(s *Sample, complete bool, last *lastFunction) {
 }
 
 // unhandledLocked is queueLen without what a server is known to have handled of its batch. There a batch counts as a
-// whole until its end, which may be minutes away.
+// whole until its end, which may be minutes away. It omits system messages, which an operator causes by looking.
 func (p *Self) unhandledLocked() int {
 	n := p.queueLen()
 	if n > 0 && p.plain == nil && p.inner != nil {
-		return max(n-p.inner.freed, 0)
+		n -= p.inner.freed
 	}
-	return n
+	if n > 0 && p.ext != nil {
+		n -= p.ext.systems
+	}
+	return max(n, 0)
 }
 
 func (p *Self) completeLocked(s *Sample) {
@@ -179,7 +182,7 @@ func (n *Node) Mailbox(pid PID, most int) (list []Queued) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	add := func(e *envelope) {
-		if e.rec != nil && len(list) < most {
+		if e.rec != nil && !e.rec.system && len(list) < most {
 			list = append(list, Queued{e.queuedType(), int(e.size)})
 		}
 	}

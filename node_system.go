@@ -183,7 +183,7 @@ func (p *Self) serveSystem() {
 		}
 		w := newWaiter(from)
 		p.mu.Lock()
-		if p.dead.Load() || !first && p.ext.suspended == nil {
+		if p.dead.leaving() || !first && p.ext.suspended == nil {
 			p.mu.Unlock()
 			return
 		}

@@ -337,9 +337,16 @@ func (p *Self) stopAfterTurn() {
 	}
 	p.dead.v.Store(endsAfterTurn)
 	wake := p.schedule(nil)
+	var suspended *waiter // its turn would last until Resume
+	if p.ext != nil {
+		suspended = p.ext.suspended
+	}
 	p.mu.Unlock()
 	if wake {
 		p.wake(nil, false)
+	}
+	if suspended != nil {
+		suspended.wake(nil)
 	}
 }
 

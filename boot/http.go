@@ -105,6 +105,9 @@ func startHTTP(self *banyan.Self, listener net.Listener, release func(), routes,
 	self.Go(func(context.Context) error { // not in Terminate, which a kill skips
 		defer close(s.stopped)
 		<-serving.Done()
+		if published, ok := probes.(interface{ Withdraw() }); ok { // its checks are no longer the node's
+			published.Withdraw()
+		}
 		removeHook()
 		s.streams.Stop()
 		_ = server.Stop(&s.running, requestStopTime, func(left int64) { // its only error is that of closing the listener

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -33,9 +34,9 @@ func (c *Cluster) Forget(name banyan.Atom) error {
 	defer c.mu.Unlock()
 	m, ok := c.core.member(name)
 	switch {
-	case !ok:
+	case !ok && !slices.Contains(c.unmet.names(), name):
 		return fmt.Errorf("cluster: forget %s: %w", name, ErrUnknown)
-	case !m.State.Over() && m.Reach != Unreachable:
+	case ok && !m.State.Over() && m.Reach != Unreachable:
 		return fmt.Errorf("cluster: forget %s: %w", name, ErrReachable)
 	}
 	f := forgotten{name, uint64(c.core.latest(name))} // all its lives, not the one that is shown
@@ -48,6 +49,7 @@ func (c *Cluster) Forget(name banyan.Atom) error {
 
 // forget notes a declaration. One of a life that is over already, or was never heard of, is kept too: it may be news to others. With mu held.
 func (c *Cluster) forget(f forgotten) {
+	c.unmet.remove(f.Name)
 	now := time.Now()
 	inc := Incarnation(f.Incarnation)
 	if old, ok := c.forgotten[f.Name]; ok && old.upTo >= inc || inc > maxIncarnation {

@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -137,6 +139,9 @@ func (c *Cluster) acquaintances(old []acquaintance, now time.Time) []acquaintanc
 		}
 	}
 	c.mu.Lock()
+	for name := range c.forgotten {
+		delete(by, name)
+	}
 	for _, m := range c.core.members() {
 		switch {
 		case m.State.Over(), m.Name == c.me.name:
@@ -157,4 +162,32 @@ func (c *Cluster) acquaintances(old []acquaintance, now time.Time) []acquaintanc
 	}
 	coldsort.Sort(list, func(a, b acquaintance) int { return cmp.Compare(a.addr, b.addr) })
 	return list
+}
+
+// unmetMembers are the members of Config.File that the node has not met since its start. Operators see them as missing.
+type unmetMembers struct {
+	mu    sync.Mutex
+	until map[banyan.Atom]time.Time
+}
+
+func (u *unmetMembers) add(name banyan.Atom, until time.Time) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.until == nil {
+		u.until = map[banyan.Atom]time.Time{}
+	}
+	u.until[name] = until
+}
+
+func (u *unmetMembers) remove(name banyan.Atom) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	delete(u.until, name)
+}
+
+func (u *unmetMembers) names() []banyan.Atom {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	maps.DeleteFunc(u.until, func(_ banyan.Atom, until time.Time) bool { return time.Now().After(until) })
+	return slices.Sorted(maps.Keys(u.until))
 }

@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // serverName is the registered name of the process that answers for a node's part in the cluster.
-const serverName banyan.Atom = "banyan_cluster"
+const serverName = ops.ClusterProcess
 
 // done is the reply of calls that have nothing to say.
 const done banyan.Atom = "ok"
@@ -50,6 +52,7 @@ func init() {
 
 func (c *Cluster) startServer() error {
 	began := time.Now()
+	nodelocal.Set[ops.ClusterBackend](c.node, opsBackend{c})
 	err := c.keepRunning(string(serverName), func() (banyan.PID, error) {
 		ref, err := banyan.SpawnState(c.node, &remoteServer{c: c, began: began}, banyan.Name(serverName))
 		if err == nil {

@@ -9,11 +9,10 @@ import (
 	"github.com/banyan-go/banyan/db/internal/alarms"
 	"github.com/banyan-go/banyan/db/internal/disk"
 	"github.com/banyan-go/banyan/internal/alarmhook"
-	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/diskspeed"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pressure"
-	"github.com/banyan-go/banyan/internal/replicahealth"
 )
 
 // raiseAlarms offers the database's alarms to the node's system monitor, if it has one, until stop is called.
@@ -26,9 +25,8 @@ func (m *member) raiseAlarms() (stop func()) {
 			return append(conflicts.Readings(now, m.db.updateConflicts.Load()), m.readDisk(now, &speed)...)
 		},
 		Replicas: func(now time.Time) []alarmhook.Reading {
-			st, err := At(m.node.Name()).Status(m.ctx)
-			own, _ := nodelocal.Get[clusterhook.Reporter](m.node).Report()
-			return replicas.Answered(now, summarize(st, own), err)
+			d, err := ops.DBAt(m.node.Name()).Replicas(m.ctx)
+			return replicas.Answered(now, d, err)
 		},
 	})
 	return func() { nodelocal.Set[*alarmhook.Database](m.node, nil) }
@@ -57,20 +55,4 @@ func diskReadings(err error, withDamage bool) []alarmhook.Reading {
 		return alarms.DiskFailed(err)
 	}
 	return nil
-}
-
-// summarize counts the voters of each group that this node can rely on.
-func summarize(st Status, own clusterhook.Connections) alarms.Database {
-	nodes := map[uint64]replicahealth.Node{}
-	for _, n := range st.Nodes {
-		nodes[n.Number] = replicahealth.Node{Name: string(n.Name), State: n.State, Silent: n.Silent, Self: n.Number == st.Node}
-	}
-	d := alarms.Database{Nodes: len(st.Nodes)}
-	for _, g := range st.Groups {
-		x := alarms.Group{Voters: len(g.Voters), Others: len(g.Learners) + g.Missing}
-		x.Behind = replicahealth.Behind(g.Applied, g.Commit)
-		x.Alive, x.AtRisk = replicahealth.Voters(g.Voters, nodes, own)
-		d.Groups = append(d.Groups, x)
-	}
-	return d
 }

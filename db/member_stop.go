@@ -13,6 +13,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -33,11 +35,13 @@ type lifecycle struct {
 
 // attach makes a member that has started take part in drains, and raise alarms.
 func (m *member) attach() {
+	nodelocal.Set[ops.DatabaseMembers](m.node, m.expectedNodes)
 	stopAlarms := m.raiseAlarms()
 	stopDrains := clusterhook.OnDrain(m.node, m.drain)
 	m.life.detach = func() {
 		stopDrains()
 		stopAlarms()
+		nodelocal.Set[ops.DatabaseMembers](m.node, nil)
 	}
 	m.life.startedAt = time.Now()
 	m.life.started.Store(true)

@@ -27,6 +27,8 @@ type RowText struct {
 type Window struct {
 	// From and Before bound the keys of an ordered table, as JSON; a string key needs no quotes. "": no bound.
 	From, Before string
+	// Skip is the number of rows to pass over first.
+	Skip int
 	// Bytes is the length of a key or value from which on it is cut. Default 4096, at most 64 KiB.
 	Bytes int
 }
@@ -35,6 +37,7 @@ const (
 	inspectorName = "ets_inspector"
 	idleInspector = 30 * time.Second
 	pageRows      = 256
+	skipRows      = 100_000 // in one turn
 	pageBytes     = 1 << 20 // a page is sent when it has as much
 	defaultBytes  = 4096
 	mostBytes     = 64 << 10
@@ -61,6 +64,11 @@ func (i Inspector) Rows(ctx context.Context, table banyan.Atom, w Window, f func
 	if _, err := banyan.Call(ctx, i.ref, openText{table, w.From, w.Before, w.Bytes}); err != nil {
 		return err
 	}
+	for left := w.Skip; left > 0; left -= skipRows {
+		if _, err := banyan.Call(ctx, i.ref, skipText{min(left, skipRows)}); err != nil {
+			return err
+		}
+	}
 	for {
 		p, err := banyan.Call(ctx, i.ref, nextText{})
 		if err != nil {
@@ -85,6 +93,7 @@ func init() {
 	banyan.RegisterCall[askTables]("ets_tables")
 	banyan.RegisterCall[openText]("ets_open")
 	banyan.RegisterCall[nextText]("ets_next")
+	banyan.RegisterCall[skipText]("ets_skip")
 	banyan.RegisterCast[closeText]("ets_close")
 	banyan.RegisterType[Stats]()
 	banyan.RegisterType[RowText]("{}")
@@ -163,6 +172,22 @@ func (m openText) Call(i *inspector, self *banyan.Self) (ok bool, err error) {
 	return err == nil, err
 }
 
+type skipText struct{ Rows int }
+
+// Call passes over rows without printing them.
+func (m skipText) Call(i *inspector, _ *banyan.Self) (ok bool, _ error) {
+	i.quiet = false
+	if i.open == nil {
+		return false, ErrNoTable
+	}
+	for range min(m.Rows, skipRows) {
+		if more, err := i.open.advance(); err != nil || !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
 type nextText struct{}
 
 type textPage struct {
@@ -177,11 +202,12 @@ func (nextText) Call(i *inspector, self *banyan.Self) (p textPage, err error) {
 		return p, ErrNoTable
 	}
 	for bytes := 0; len(p.Rows) < pageRows && bytes < pageBytes; {
-		r, more, err := i.open.next()
+		more, err := i.open.advance()
 		if err != nil || !more {
 			i.open = nil
 			return p, err
 		}
+		r := i.open.row()
 		p.Rows = append(p.Rows, r)
 		bytes += len(r.Key) + len(r.Value)
 	}

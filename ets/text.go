@@ -12,7 +12,9 @@ import (
 
 // textReader reads a table of any types, row by row.
 type textReader interface {
-	next() (r RowText, more bool, err error)
+	// advance moves to the next row, if there is one, and row prints it.
+	advance() (more bool, err error)
+	row() RowText
 }
 
 // rowsOfText reads the table of a core. It fetches the rows of one block and prints them one by one: none is printed that
@@ -24,6 +26,7 @@ type rowsOfText[K comparable, V any] struct {
 	cursor cursor[K]
 	i, of  int // the next row of page, and of a bag's row the next value
 	bytes  int
+	isBag  bool
 	done   bool // there is no further block
 
 	valueAt func(int) any //lint:any of the key of a bag at i
@@ -32,6 +35,7 @@ type rowsOfText[K comparable, V any] struct {
 // text begins to read.
 func (k *keptCore[K, V]) text(from, before string, bytes int) (textReader, error) {
 	t := &rowsOfText[K, V]{from: readerOf(k.core, k.info), bytes: bytes}
+	t.isBag = reflect.TypeFor[V]().Implements(reflect.TypeFor[sized]())
 	_, ordered := k.core.dir.(orderedDirectory[K, V])
 	if !ordered && from+before != "" {
 		return nil, fmt.Errorf("%w: a %s has no order", ErrBounds, k.info.kind)
@@ -65,33 +69,40 @@ func keyOfText[K any](text string) (k K, err error) {
 	return k, fmt.Errorf("%w: %.100q is no %v in JSON", ErrBounds, text, reflect.TypeFor[K]())
 }
 
-func (t *rowsOfText[K, V]) next() (r RowText, more bool, err error) {
+func (t *rowsOfText[K, V]) advance() (more bool, err error) {
 	for {
 		if !t.from.pass.ok() {
-			return r, false, ErrNoTable
+			return false, ErrNoTable
 		}
 		if t.i < len(t.page.rows) {
-			x := t.page.rows[t.i]
-			list, bag := any(x.v).(sized)
-			if !bag {
+			if !t.isBag {
 				t.i++
-				return textOf(x.k, x.v, t.bytes), true, nil
+				return true, nil
 			}
+			list := any(t.page.rows[t.i].v).(sized)
 			if t.of == 0 {
 				t.valueAt = list.values()
 			}
 			if t.of < list.size() {
 				t.of++
-				return textOf(x.k, t.valueAt(t.of-1), t.bytes), true, nil
+				return true, nil
 			}
 			t.i, t.of = t.i+1, 0
 			continue
 		}
 		if t.done {
-			return r, false, nil
+			return false, nil
 		}
 		t.fetch()
 	}
+}
+
+func (t *rowsOfText[K, V]) row() RowText {
+	if t.isBag {
+		return textOf(t.page.rows[t.i].k, t.valueAt(t.of-1), t.bytes)
+	}
+	x := t.page.rows[t.i-1]
+	return textOf(x.k, x.v, t.bytes)
 }
 
 func (t *rowsOfText[K, V]) fetch() {

@@ -2,7 +2,7 @@
 
 // Package health serves liveness and readiness checks for Kubernetes, systemd or a load balancer.
 //
-//	http.Handle("/health/", health.Handler(node, health.Options{Storage: storage.New(node)}))
+//	http.Handle("/health/", health.Handler(node, health.Options{}))
 //
 //	/health/live     200: the program is running. 503: it is stuck and should be restarted.
 //	/health/ready    200: the node accepts work. 503: it does not.

@@ -13,27 +13,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/health"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 )
-
-// store is a database as it is said to be.
-type store struct {
-	introspect.Storage
-	d   introspect.Database
-	err error
-}
-
-func (s store) Database(context.Context, banyan.Atom) (introspect.Database, error) { return s.d, s.err }
-func (store) Placements(context.Context, banyan.Atom) ([]introspect.Placement, error) {
-	return nil, nil
-}
-func (store) Unsafe(context.Context, banyan.Atom) ([]string, error) { return nil, nil }
 
 func TestHealth(t *testing.T) {
 	n := banyantest.Node(t)
-	voters := []banyan.Atom{"a@x", "b@x", "c@x"}
-	well := introspect.Database{Groups: []introspect.DatabaseGroup{{Number: 1, Leader: "a@x", Voters: voters, Alive: 2}}}
-	ill := introspect.Database{Groups: []introspect.DatabaseGroup{well.Groups[0], {Number: 2, Leader: "a@x", Voters: voters, Alive: 1}}}
 	ask := func(path string, o health.Options) (int, string) {
 		w := httptest.NewRecorder()
 		health.Handler(n, o).ServeHTTP(w, httptest.NewRequest("GET", path, nil))
@@ -48,9 +33,6 @@ func TestHealth(t *testing.T) {
 		{"/health/live", health.Options{}, 200, "live\n"},
 		{"/health/ready", health.Options{}, 200, "ready\n"},
 		{"/health/ready", health.Options{Cluster: true}, 503, "not ready\nnode has not joined its cluster\n"},
-		{"/health/ready", health.Options{Storage: store{d: well}}, 200, "ready\n"},
-		{"/health/ready", health.Options{Storage: store{err: banyan.ErrNoProcess}}, 200, "ready\n"},
-		{"/health/ready", health.Options{Storage: store{d: ill}}, 503, "not ready\n1 of 2 groups of the database are unavailable: no quorum: reads and writes are unavailable\n"},
 		{"/health/ready", health.Options{Checks: []func(context.Context) error{func(context.Context) error { return errors.New("the printer has no paper") }}}, 503,
 			"not ready\nthe printer has no paper\n"},
 		{"/health/other", health.Options{}, 404, "404 page not found\n"},
@@ -66,21 +48,19 @@ func TestHealth(t *testing.T) {
 }
 
 // electing is a database whose tables cannot be listed now.
-type electing struct{ store }
+type electing struct{ *opsfake.Database }
 
-func (electing) Database(ctx context.Context, _ banyan.Atom) (introspect.Database, error) {
-	<-ctx.Done()
-	return introspect.Database{}, ctx.Err()
-}
-func (e electing) Replicas(context.Context, banyan.Atom) (introspect.Database, error) {
-	return e.d, nil
+func (electing) ListTables(self *banyan.Self) ([]ops.DatabaseTable, error) {
+	return opsfake.Hang[[]ops.DatabaseTable](self)
 }
 
 // A probe waits for no other node, and has its answer also if a check hangs or panics.
 func TestProbeIsAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hanging atomic.Int32
-		h := health.Handler(banyantest.Node(t), health.Options{Storage: electing{}, Checks: []func(context.Context) error{
+		n := banyantest.Node(t)
+		opsfake.Serve(t, n, ops.DatabaseFeature, &electing{opsfake.DatabaseOf()})
+		h := health.Handler(n, health.Options{Checks: []func(context.Context) error{
 			func(context.Context) error { hanging.Add(1); <-t.Context().Done(); return nil },
 			func(context.Context) error { panic("no paper") },
 			func(context.Context) error { return nil },

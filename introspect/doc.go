@@ -1,28 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package introspect queries running nodes for their status, processes, process state and stacks, supervision trees,
-// tables, groups, names, alarms and events.
+// Package introspect queries running nodes for their status and their processes.
 //
 //	v := introspect.Through("shop@host1")             // any node of the cluster; "" is the local node
 //	nodes, err := v.Nodes(ctx)                         // all nodes, including those that do not respond
 //	list, err := v.Processes(ctx, introspect.ProcessQuery{Sort: introspect.ByQueue, Most: 20})
 //	p, err := v.Process(ctx, list.Rows[0].PID, introspect.WithState)
 //
-// A node can be queried if its program imports this package; nothing has to be started. The node that receives a query,
-// called the queried node, forwards it to the others. ctx must carry the local node: see [banyan.Node.Context].
+// Every node of package boot, service or cluster can be queried, and so can one that uses this package. The node that
+// receives a query, called the queried node, forwards it to the others. ctx must carry the local node: see
+// [banyan.Node.Context]. For anything else that the observer shows, add ?format=json to the address of its page, or use
+// the banyan command with -o json.
 //
 // # Bounds
 //
-// Every result is bounded in size, and reports what was omitted, usually as a count in its LeftOut field. A field of
-// type []Failure lists the nodes that did not respond. Each node has one second to respond ([Patience]). A node that
-// times out appears as a row with an error, as does anything else that cannot be read. For a node without this package,
-// or with an older version of it, only membership data is available; unknown values are negative.
+// Every result is bounded in size. Each node has one second to respond. A node that does not is listed with the reason,
+// in a field named Silent. Unknown numbers are negative.
 //
 // # Costs
 //
 // Nothing is measured between queries. The cost of a query grows with the number of processes. Rates are
-// computed since an earlier query that is at least a second old. The first query waits briefly to measure them, unless
-// it uses [AtOnce].
+// computed since an earlier query that is at least a second old. The first query waits briefly to measure them.
 //
 // # Concurrency
 //

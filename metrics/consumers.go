@@ -5,7 +5,7 @@ package metrics
 import (
 	"context"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 var consumerLag = desc("consumer_lag_seconds",
@@ -14,11 +14,7 @@ var consumerLag = desc("consumer_lag_seconds",
 
 // consumers collects the lag of each consumer of a log.
 func (c *collector) consumers(ctx context.Context, out sink) {
-	s := entityview.Of(c.opts.Storage)
-	if s == nil {
-		return
-	}
-	list, _ := s.Consumers(ctx, []string{string(c.node.Name())}) // none if the node is stopping
+	list, _ := ops.PlaceAt("").Consumers(ctx) // none if the node has no placer, or is stopping
 	for _, x := range list {
 		if label(x.Kind) != x.Kind || label(x.Log) != x.Log || label(x.Name) != x.Name {
 			continue // two invalid names could get the same labels, which fails the scrape

@@ -3,7 +3,6 @@
 package metrics_test
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,25 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/sysmon"
 )
-
-// named has a kind of entities for each name.
-type named struct {
-	store
-	names []string
-}
-
-func (s named) Entities(context.Context, banyan.Atom, int) (list []introspect.EntityKind, _ error) {
-	for _, name := range s.names {
-		list = append(list, introspect.EntityKind{Name: name, Awake: 1})
-	}
-	return list, nil
-}
 
 // Names that differ only in bytes that are no UTF-8 get one label. Two series with it would fail the whole scrape.
 func TestNamesBecomeEqual(t *testing.T) {
@@ -40,7 +26,9 @@ func TestNamesBecomeEqual(t *testing.T) {
 			return []sysmon.Reading{{Kind: "t\xfcr", Over: true}, {Kind: "t\xf6r", Over: true}}
 		})
 		<-time.After(2 * time.Second)
-		r.MustRegister(metrics.Collector(n, metrics.Options{Storage: named{names: []string{"b\xe4r", "b\xf6r"}}}))
+		kinds := []ops.EntityFigures{{Kind: "b\xe4r", Awake: 1}, {Kind: "b\xf6r", Awake: 1}}
+		opsfake.Serve(t, n, ops.PlaceFeature, &opsfake.Place{Kinds: kinds})
+		r.MustRegister(metrics.Collector(n, metrics.Options{}))
 		expectLines(t, promhttp.HandlerFor(r, promhttp.HandlerOpts{}), `banyan_alarms{kind="t?r"} 2`, `banyan_entities_awake{kind="b?r"} 2`)
 	})
 }

@@ -22,15 +22,12 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// Options configures which metrics are exported. The zero value is valid.
-type Options struct {
-	// Storage, if set, adds the metrics of the database. See package introspect/storage.
-	Storage introspect.Storage
-}
+// Options has no settings yet. A node exports the metrics of each layer that it runs.
+type Options struct{}
 
 // Handler returns a handler that serves the node's metrics in the Prometheus format, together with those of the Go
 // runtime and the OS process. It serves at most four scrapes at a time.
@@ -41,9 +38,9 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 }
 
 // Collector returns a collector of the node's metrics, to register with an existing Prometheus registry.
-func Collector(node *banyan.Node, o Options) prometheus.Collector {
+func Collector(node *banyan.Node, _ Options) prometheus.Collector {
 	latency.Of(node).Enable()
-	return &collector{node: node, opts: o}
+	return &collector{node: node}
 }
 
 // names are those of all metrics.
@@ -111,7 +108,6 @@ const (
 
 type collector struct {
 	node *banyan.Node
-	opts Options
 
 	mu   sync.Mutex // one scrape at a time looks at the processes
 	last banyan.Totals
@@ -318,10 +314,10 @@ func (c *collector) members(ctx context.Context, out sink) {
 }
 
 func (c *collector) database(ctx context.Context, out sink) {
-	if c.server(out) || c.opts.Storage == nil {
+	if c.server(out) {
 		return
 	}
-	d, err := introspect.SettledReplicas(ctx, c.opts.Storage, c.node.Name())
+	d, err := ops.DBAt("").SettledReplicas(ctx)
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return // there is none
 	}
@@ -361,7 +357,7 @@ func (c *collector) knownGroups() int {
 
 // commits adds what each group has committed since the last scrape. The sum of their indexes would fall when a replica
 // leaves, and leap when one comes or the node restarts: Prometheus reads either as a flood.
-func (c *collector) commits(groups []introspect.DatabaseGroup) uint64 {
+func (c *collector) commits(groups []ops.DatabaseGroup) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	indexes := make(map[uint64]uint64, len(groups))
@@ -378,20 +374,14 @@ func (c *collector) commits(groups []introspect.DatabaseGroup) uint64 {
 
 // entities has no key as a label: there are as many as users.
 func (c *collector) entities(ctx context.Context, out sink) {
-	s, ok := c.opts.Storage.(introspect.EntityStorage)
-	if !ok {
-		return
-	}
-	list, err := s.Entities(ctx, c.node.Name(), 0)
+	list, err := ops.PlaceAt("").Entities(ctx, 0)
 	if err != nil {
-		return // it ends just now
+		return // the node has no placer, or is stopping
 	}
-	sums := map[string]introspect.EntityKind{}
+	sums := map[string]ops.EntityFigures{}
 	for _, k := range list[:min(len(list), maxKinds)] {
-		sum := sums[label(k.Name)]
-		sum.Awake, sum.Shards = sum.Awake+k.Awake, sum.Shards+k.Shards
-		sum.Starts, sum.Failed, sum.Moves = sum.Starts+k.Starts, sum.Failed+k.Failed, sum.Moves+k.Moves
-		sums[label(k.Name)] = sum
+		k.Add(sums[label(k.Kind)])
+		sums[label(k.Kind)] = k
 	}
 	for name, k := range sums {
 		out.gauge(entities, float64(k.Awake), name)

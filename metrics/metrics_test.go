@@ -3,7 +3,6 @@
 package metrics_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"net/http/httptest"
@@ -16,27 +15,22 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-type store struct{ introspect.Storage }
+// twoGroups are one that is usable, and one without a quorum.
+func twoGroups() []ops.GroupStatus {
+	well, ill := opsfake.Group(0, 3), opsfake.Group(1, 1)
+	well.Commit, ill.Applied, ill.Commit = 7, 1, 5
+	return []ops.GroupStatus{well, ill}
+}
 
-func (store) Database(context.Context, banyan.Atom) (introspect.Database, error) {
-	voters := []banyan.Atom{"a@x", "b@x", "c@x"}
-	return introspect.Database{Groups: []introspect.DatabaseGroup{{Leader: "a@x", Voters: voters, Alive: 3, Committed: 7}, {Number: 1, Voters: voters, Alive: 1, Behind: 4}}}, nil
-}
-func (store) Placements(context.Context, banyan.Atom) ([]introspect.Placement, error) {
-	return nil, nil
-}
-func (store) Unsafe(context.Context, banyan.Atom) ([]string, error) { return nil, nil }
-
-func (store) Entities(context.Context, banyan.Atom, int) ([]introspect.EntityKind, error) {
-	return []introspect.EntityKind{{Name: "cart", Shards: 8, Awake: 5, Starts: 9, Hottest: []introspect.HotEntity{{Key: "secret"}}}}, nil
-}
-func (store) AllEntities(context.Context, banyan.Atom, int) ([]introspect.EntityKind, []introspect.Failure, error) {
-	return nil, nil, nil
+func carts() *opsfake.Place {
+	cart := ops.EntityFigures{Kind: "cart", Shards: 8, Awake: 5, Starts: 9, Hot: []ops.HotEntity{{Key: "secret"}}}
+	return &opsfake.Place{Kinds: []ops.EntityFigures{cart}}
 }
 
 // many is a type of process for each argument.
@@ -45,7 +39,7 @@ type many[T any] struct{ _ T }
 func scrape(t *testing.T, n *banyan.Node) string {
 	t.Helper()
 	w := httptest.NewRecorder()
-	metrics.Handler(n, metrics.Options{Storage: store{}}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	metrics.Handler(n, metrics.Options{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if w.Code != 200 {
 		t.Fatalf("%d: %s", w.Code, w.Body)
 	}
@@ -55,6 +49,8 @@ func scrape(t *testing.T, n *banyan.Node) string {
 func TestScrape(t *testing.T) {
 	n := banyantest.Node(t)
 	sysmon.Start(n)
+	opsfake.Serve(t, n, ops.DatabaseFeature, opsfake.DatabaseOf(twoGroups()...))
+	opsfake.Serve(t, n, ops.PlaceFeature, carts())
 	for range 3 {
 		if _, err := banyan.SpawnState(n, &many[int]{}); err != nil {
 			t.Fatal(err)
@@ -74,26 +70,19 @@ func TestScrape(t *testing.T) {
 	}
 }
 
-// moving is a database whose replicas come and go.
-type moving struct {
-	store
-	groups []introspect.DatabaseGroup
-}
-
-func (m *moving) Database(context.Context, banyan.Atom) (introspect.Database, error) {
-	return introspect.Database{Groups: m.groups}, nil
-}
-
 func TestCommitsWhenReplicasMove(t *testing.T) {
-	s := &moving{}
-	h := metrics.Handler(banyantest.Node(t), metrics.Options{Storage: s})
-	for i, groups := range [][]introspect.DatabaseGroup{
-		{{Number: 1, Committed: 100}, {Number: 2, Committed: 5000}},
-		{{Number: 1, Committed: 110}},
-		{{Number: 1, Committed: 120}, {Number: 3, Committed: 9000}},
-		{{Number: 1, Committed: 125}, {Number: 3, Committed: 9005}},
+	var current []ops.GroupStatus
+	n := banyantest.Node(t)
+	report := func(*banyan.Self) (ops.DatabaseStatus, error) { return opsfake.Status(current...), nil }
+	opsfake.Serve(t, n, ops.DatabaseFeature, &opsfake.Database{Report: report})
+	h := metrics.Handler(n, metrics.Options{})
+	for i, groups := range [][]ops.GroupStatus{
+		{{Group: 1, Commit: 100}, {Group: 2, Commit: 5000}},
+		{{Group: 1, Commit: 110}},
+		{{Group: 1, Commit: 120}, {Group: 3, Commit: 9000}},
+		{{Group: 1, Commit: 125}, {Group: 3, Commit: 9005}},
 	} {
-		s.groups = groups
+		current = groups
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 		if want := fmt.Sprintf("\nbanyan_db_commits_total %d\n", 10*i); !strings.Contains(w.Body.String(), want) {

@@ -5,8 +5,7 @@ package metrics
 import (
 	"context"
 
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 var (
@@ -24,11 +23,7 @@ const maxJobTypes = 100
 
 // outbox collects the statistics of posts and jobs.
 func (c *collector) outbox(ctx context.Context, out sink) {
-	s, ok := c.opts.Storage.(introspect.OutboxStorage)
-	if !ok {
-		return
-	}
-	o, err := s.Outbox(ctx, c.node.Name())
+	o, err := ops.PlaceAt("").Outbox(ctx)
 	if err != nil {
 		return // the node has no placer, or is stopping
 	}
@@ -38,18 +33,16 @@ func (c *collector) outbox(ctx context.Context, out sink) {
 	out.count(outboxCompleted, o.Delivered, "post")
 	out.count(outboxCompleted, o.Ran, "job")
 	out.count(outboxFailures, o.Failures)
-	out.gauge(deadLetters, float64(o.DeadLetters))
+	if !o.Uncounted {
+		out.gauge(deadLetters, float64(o.DeadLetters))
+	}
 	out.gauge(outboxFailing, float64(o.Failing))
 	out.gauge(oldestJob, o.OldestJob.Seconds())
 }
 
 // jobs collects the statistics of each job type.
 func (c *collector) jobs(ctx context.Context, out sink) {
-	s := entityview.Of(c.opts.Storage)
-	if s == nil {
-		return
-	}
-	types, _ := s.Jobs(ctx, []string{string(c.node.Name())}) // none if the node is stopping
+	types, _ := ops.PlaceAt("").Jobs(ctx) // none if the node has no placer, or is stopping
 	for _, j := range types[:min(len(types), maxJobTypes)] {
 		if label(j.Name) != j.Name {
 			continue // two invalid names could get the same label, which fails the scrape

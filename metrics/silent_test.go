@@ -3,7 +3,6 @@
 package metrics_test
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -13,29 +12,10 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 	"github.com/banyan-go/banyan/metrics"
 )
-
-// failing is a database that answers only while fail gives no error.
-type failing struct {
-	store
-	fail func(context.Context) error
-}
-
-func (f *failing) Database(ctx context.Context, node banyan.Atom) (introspect.Database, error) {
-	if err := f.fail(ctx); err != nil {
-		return introspect.Database{}, err
-	}
-	return f.store.Database(ctx, node)
-}
-
-func (f *failing) Entities(ctx context.Context, node banyan.Atom, hottest int) ([]introspect.EntityKind, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
-	}
-	return f.store.Entities(ctx, node, hottest)
-}
 
 func expectLines(t *testing.T, h http.Handler, lines ...string) string {
 	t.Helper()
@@ -52,15 +32,17 @@ func expectLines(t *testing.T, h http.Handler, lines ...string) string {
 // A database that has failed is told apart from none.
 func TestDatabaseGivesNoAnswer(t *testing.T) {
 	var err error
-	s := &failing{fail: func(context.Context) error { return err }}
-	h := metrics.Handler(banyantest.Node(t), metrics.Options{Storage: s})
+	n := banyantest.Node(t)
+	report := func(*banyan.Self) (ops.DatabaseStatus, error) { return opsfake.Status(twoGroups()...), err }
+	stop := opsfake.Serve(t, n, ops.DatabaseFeature, &opsfake.Database{Report: report})
+	h := metrics.Handler(n, metrics.Options{})
 	err = errors.New("the disk is full")
 	expectLines(t, h, `banyan_db_groups{state="no answer"} 1`)
 	err = nil
 	expectLines(t, h, `banyan_db_groups{state="no answer"} 0`)
 	err = errors.New("the disk is full")
 	expectLines(t, h, `banyan_db_groups{state="no answer"} 2`)
-	err = banyan.ErrNoProcess
+	stop()
 	if strings.Contains(expectLines(t, h), "banyan_db_") {
 		t.Error("a node without a database has its metrics")
 	}
@@ -69,7 +51,9 @@ func TestDatabaseGivesNoAnswer(t *testing.T) {
 // A part that hangs does not use up the time of the others.
 func TestOnePartHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &failing{fail: func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }}
-		expectLines(t, metrics.Handler(banyantest.Node(t), metrics.Options{Storage: s}), `banyan_entities_awake{kind="cart"} 5`)
+		n := banyantest.Node(t)
+		opsfake.Serve(t, n, ops.DatabaseFeature, &opsfake.Database{Report: opsfake.Hang[ops.DatabaseStatus]})
+		opsfake.Serve(t, n, ops.PlaceFeature, carts())
+		expectLines(t, metrics.Handler(n, metrics.Options{}), `banyan_entities_awake{kind="cart"} 5`)
 	})
 }

@@ -13,17 +13,15 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
-// move is done by a Storage: it knows placed processes.
-const move introspect.Action = "move"
+// move applies to a placed process.
+const move ops.Action = "move"
 
 // deed is what somebody wants to be done, to a process, a node, a placed process, a job type or dead letters.
 type deed struct {
-	Do     introspect.Action
+	Do     ops.Action
 	PID    banyan.PID
 	Node   banyan.Atom // of drain and undrain; of move: where to
 	Placed string      // the name of a placed process
@@ -32,7 +30,7 @@ type deed struct {
 	Run    string      // the name of a workflow run
 	// Of retryAll and discardAll: the letters that match Filter and had failed by Until, in Unix microseconds. Of
 	// retry and discard: the filter of the list to return to.
-	Filter entityview.Filter
+	Filter ops.WorkFilter
 	Until  int64
 }
 
@@ -42,12 +40,12 @@ type confirmation struct {
 	Name, Kind  string
 	Title, Then string
 	Consequence []string
-	Choices     []introspect.Candidate // of move
+	Choices     []ops.Candidate // of move
 }
 
 // Danger tells whether something ends that does not come back by the opposite button.
 func (c confirmation) Danger() bool {
-	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard || c.Do == discardAll || c.Do == cancelRun
+	return c.Do == ops.Exit || c.Do == ops.Kill || c.Do == discard || c.Do == discardAll || c.Do == cancelRun
 }
 
 // Once returns a value for the form, by which a second click on its button is recognized.
@@ -74,14 +72,14 @@ var errNoDeed = trouble{What: "Invalid action", Why: "Choose an action on the pa
 
 // deedOf reads one from a form or an address. For move the node may be missing yet.
 func deedOf(get func(string) string) (d deed, err error) {
-	d.Do = introspect.Action(get("do"))
+	d.Do = ops.Action(get("do"))
 	switch d.Do {
-	case introspect.Exit, introspect.Kill, introspect.Suspend, introspect.Resume:
-		d.PID, err = introspect.ParsePID(get("pid"))
+	case ops.Exit, ops.Kill, ops.Suspend, ops.Resume:
+		d.PID, err = ops.ParsePID(get("pid"))
 		if err != nil {
 			return d, errNoDeed
 		}
-	case introspect.Drain, introspect.Undrain:
+	case ops.Drain, ops.Undrain:
 		d.Node = banyan.Atom(get("node"))
 		if d.Node == "" {
 			return d, errNoDeed
@@ -104,7 +102,7 @@ func deedOf(get func(string) string) (d deed, err error) {
 		}
 	case retryRun, cancelRun:
 		d.Run = get("run")
-		if !workflowops.ValidName(d.Run) {
+		if !ops.ValidRunName(d.Run) {
 			return d, errNoDeed
 		}
 	case pauseJobs, resumeJobs:
@@ -146,16 +144,16 @@ func (o *Observer) confirmProcess(ctx context.Context, want deed) (any, error) {
 	}
 	c := confirmation{deed: want, Name: d.Name, Kind: d.Kind + " on " + string(d.PID.Node)}
 	switch want.Do {
-	case introspect.Exit:
+	case ops.Exit:
 		c.Title, c.Then = "End", "The process stops gracefully: it finishes its current work and cleans up."
 		if d.Trapping {
 			c.Then += " It traps exit signals, so it may keep running."
 		}
-	case introspect.Kill:
+	case ops.Kill:
 		c.Title, c.Then = "Kill", "The process exits immediately, without cleanup. Its state is lost."
-	case introspect.Suspend:
+	case ops.Suspend:
 		c.Title, c.Then = "Suspend", "The process handles no messages until it is resumed. Messages are queued, and calls to it time out."
-	case introspect.Resume:
+	case ops.Resume:
 		c.Title, c.Then = "Resume", "The process continues with its queued messages."
 	}
 	if !c.Danger() {
@@ -169,12 +167,12 @@ func (o *Observer) confirmProcess(ctx context.Context, want deed) (any, error) {
 }
 
 // afterwards says whether somebody starts the process again.
-func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do introspect.Action) string {
+func (o *Observer) afterwards(ctx context.Context, d ops.Detail, do ops.Action) string {
 	trees, err := o.view.Trees(ctx, d.PID.Node)
 	if err != nil || len(trees) == 0 {
 		return "It is unknown whether it will be restarted."
 	}
-	above := []introspect.Branch{}
+	above := []ops.Branch{}
 	for _, b := range trees[0].Branches {
 		above = append(above[:min(b.Depth, len(above))], b)
 		if b.PID != d.PID {
@@ -189,7 +187,7 @@ func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do intro
 			return unknownRule(up.Name)
 		case b.Rule == "temporary":
 			return fmt.Sprintf("Its supervisor %s will not restart it: it is temporary.", up.Name)
-		case b.Rule == "transient" && do == introspect.Exit:
+		case b.Rule == "transient" && do == ops.Exit:
 			return fmt.Sprintf("Its supervisor %s will not restart it after a graceful stop: it is transient.", up.Name)
 		case up.Recent >= up.Intensity:
 			return fmt.Sprintf("Its supervisor %s has restarted %d children within %s. One more exceeds its restart intensity: it will exit with all its children.", up.Name, up.Recent, age(up.Period))
@@ -197,8 +195,8 @@ func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do intro
 		others := map[string]string{"one_for_all": ", along with all its other children", "rest_for_one": ", along with the children after it"}[up.Strategy]
 		return fmt.Sprintf("Its supervisor %s starts it again%s. This is restart %d of the %d allowed within %s.", up.Name, others, up.Recent+1, up.Intensity, age(up.Period))
 	}
-	supervised := slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.PID == d.Parent })
-	cut := trees[0].LeftOut > 0 || slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.LeftOut > 0 })
+	supervised := slices.ContainsFunc(trees[0].Branches, func(b ops.Branch) bool { return b.PID == d.Parent })
+	cut := trees[0].LeftOut > 0 || slices.ContainsFunc(trees[0].Branches, func(b ops.Branch) bool { return b.LeftOut > 0 })
 	if !d.Parent.IsZero() && (supervised || cut || d.Parent.Node != d.PID.Node) {
 		return unknownRule(cmp.Or(d.Called(d.Parent), d.Parent.String()))
 	}
@@ -212,7 +210,7 @@ func unknownRule(parent string) string {
 // confirmNode says what it means to take a node out of service, or back.
 func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 	c := confirmation{deed: want, Name: string(want.Node)}
-	if want.Do == introspect.Undrain {
+	if want.Do == ops.Undrain {
 		c.Title, c.Then = "Return to service:", "The node accepts new work again."
 		return c, nil
 	}
@@ -230,15 +228,12 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 	if others == 0 {
 		c.Consequence = append(c.Consequence, "No other node is in service to take over its work.")
 	}
-	if o.opts.Storage == nil {
-		return c, nil
-	}
-	if placed, err := o.opts.Storage.Placements(ctx, o.nodeWith(placeFeature)); err == nil { // without it the rest is worth more
-		if n := len(slices.DeleteFunc(placed, func(p introspect.Placement) bool { return p.Node != want.Node })); n > 0 {
+	if placed, err := o.place().Placements(ctx); err == nil { // without it the rest is worth more
+		if n := len(slices.DeleteFunc(placed, func(p ops.Placement) bool { return p.Node != want.Node })); n > 0 {
 			c.Consequence = append(c.Consequence, fmt.Sprintf("%d placed %s there: other nodes take over.", n, plural(n, "process runs", "processes run")))
 		}
 	}
-	why, _ := o.opts.Storage.Unsafe(ctx, want.Node) // likewise; it may have some reasons despite an error
+	why, _ := ops.DBAt(want.Node).Unsafe(ctx) // likewise; it may have some reasons despite an error
 	for _, w := range why {
 		c.Consequence = append(c.Consequence, "Do not stop it afterwards: "+w+".")
 	}
@@ -248,15 +243,12 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 // confirmMove says where a placed process may go.
 func (o *Observer) confirmMove(ctx context.Context, want deed) (any, error) {
 	c := confirmation{deed: want, Name: want.Placed, Title: "Move", Then: "The process stops on its current node and starts on the node that you choose. Calls wait during the move."}
-	if o.opts.Storage == nil {
-		return nil, errNoDeed
-	}
-	var err error
-	c.Choices, err = o.opts.Storage.Candidates(ctx, o.nodeWith(placeFeature), want.Placed)
+	explanation, err := o.place().Command(ctx, ops.Explain, want.Placed)
+	c.Choices = explanation.Nodes
 	if err != nil {
 		return nil, trouble{What: "Cannot move this process", Why: reason(err), Link: "groups", Text: "See all placed processes"}
 	}
-	if !slices.ContainsFunc(c.Choices, func(n introspect.Candidate) bool { return n.Fits && !n.Here }) {
+	if !slices.ContainsFunc(c.Choices, func(n ops.Candidate) bool { return n.Fits && !n.Here }) {
 		c.Consequence = append(c.Consequence, "No other node is eligible.")
 	}
 	return c, nil

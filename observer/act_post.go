@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // act does what was confirmed.
@@ -44,7 +44,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		back += "&as=" + url.QueryEscape(r.FormValue("as"))
 	}
 	if err := o.checkNodes(ctx, r.FormValue); err != nil {
-		o.problem(w, v, http.StatusConflict, trouble{What: "Action failed", Why: reason(err), Link: back, Text: "Go back"})
+		o.problem(w, v, http.StatusConflict, actionFailed(err, back))
 		return
 	}
 	carryOut := func() error { return o.carryOut(ctx, d, v) }
@@ -57,7 +57,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		o.failed(w, v, err, back)
 		return
 	}
-	if d.Do == introspect.Exit || d.Do == introspect.Kill { // a moment, so that the page can say who came after it
+	if d.Do == ops.Exit || d.Do == ops.Kill { // a moment, so that the page can say who came after it
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
@@ -78,13 +78,8 @@ func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
 	case d.Job != "":
 		return o.setPaused(ctx, d, v)
 	case d.Do == move:
-		if o.opts.Storage == nil {
-			return errNoDeed
-		}
 		text := fmt.Sprintf("move of %s to %s by %s", d.Placed, d.Node, v.name)
-		return o.logged(ctx, d.Placed, text, func() error {
-			return o.opts.Storage.Move(ctx, o.nodeWith(placeFeature), d.Placed, d.Node)
-		})
+		return o.logged(ctx, d.Placed, text, func() error { return o.place().Move(ctx, d.Placed, d.Node) })
 	case d.Node != "":
 		return o.view.ActOnNode(ctx, d.Node, d.Do, v.name)
 	}
@@ -117,7 +112,7 @@ func (o *Observer) logged(ctx context.Context, on, text string, do func() error)
 	case err != nil:
 		text += " failed: " + guard.ErrorText(err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), introspect.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ops.Patience)
 	defer cancel()
 	if o.view.Note(ctx, "", on, text) != nil { // it is silent, or too old for notes
 		o.node.Logger().Info("event recorded", "text", text, "event", "action", "on", on)
@@ -131,9 +126,13 @@ func undecided(err error) bool {
 		errors.Is(err, banyan.ErrNoConnection) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
 }
 
+func actionFailed(err error, back string) trouble {
+	return trouble{What: "Action failed", Why: reason(err), Link: back, Text: "Go back"}
+}
+
 // failed answers an action that came to an error. back is the page that its button was on.
 func (o *Observer) failed(w http.ResponseWriter, v visitor, err error, back string) {
-	t, code := trouble{What: "Action failed", Why: reason(err), Link: back, Text: "Go back"}, http.StatusConflict
+	t, code := actionFailed(err, back), http.StatusConflict
 	if undecided(err) {
 		t.What, t.Why = "Outcome unknown", "The request timed out, but may still take effect. Check before you retry."
 		code = http.StatusGatewayTimeout

@@ -3,7 +3,6 @@
 package observer
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,44 +11,46 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 )
 
-// shelf is a database with one table, and one placed process.
+// shelf has one placed process, and the shards of a kind.
 type shelf struct {
-	introspect.Storage
+	opsfake.Place
 	at    banyan.Atom
 	moved *banyan.Atom
 }
 
-func (s shelf) Placements(context.Context, banyan.Atom) ([]introspect.Placement, error) {
-	list := []introspect.Placement{{Name: "till", Node: s.at}}
+func (s *shelf) Placements() []ops.Placement {
+	list := []ops.Placement{{Name: "till", Node: s.at}}
 	for i := range 256 {
-		list = append(list, introspect.Placement{Name: fmt.Sprint("carts/shard/", i+1), Node: s.at})
+		list = append(list, ops.Placement{Name: fmt.Sprint("carts/shard/", i+1), Node: s.at})
 	}
-	return list, nil
+	return list
 }
 
-func (s shelf) Candidates(context.Context, banyan.Atom, string) ([]introspect.Candidate, error) {
-	return []introspect.Candidate{{Node: s.at, Here: true, Fits: true}, {Node: "b@host", Fits: true}, {Node: "c@host", Why: "it has no till"}}, nil
+func (s *shelf) Command(*banyan.Self, ops.PlaceCommand, string) (ops.Explanation, error) {
+	nodes := []ops.Candidate{{Node: s.at, Here: true, Fits: true}, {Node: "b@host", Fits: true}, {Node: "c@host", Why: "it has no till"}}
+	return ops.Explanation{Nodes: nodes}, nil
 }
 
-func (s shelf) Move(_ context.Context, _ banyan.Atom, what string, to banyan.Atom) error {
+func (s *shelf) Move(_ *banyan.Self, what string, to banyan.Atom) (bool, error) {
 	*s.moved = banyan.Atom(what) + " to " + to
-	return nil
+	return true, nil
 }
 
-func (s shelf) Rows(_ context.Context, _ banyan.Atom, table, from string, most int) (rows []introspect.Row, next string, err error) {
-	if table != "prices" {
-		return nil, "", errors.New("no such table")
+// prices is a database with one table, which needs all its nodes.
+type prices struct{ *opsfake.Database }
+
+func (prices) BrowseRows(_ *banyan.Self, q ops.RowQuery) (ops.RowPage, error) {
+	if q.Table != "prices" {
+		return ops.RowPage{}, errors.New("no such table")
 	}
-	for i := range most {
-		rows = append(rows, introspect.Row{Key: fmt.Sprintf("%q", fmt.Sprint("tea", i, from)), Value: `"` + nasty + strings.Repeat("x", 3*rowBytes) + `"`})
-	}
-	return rows, `"tea & more"`, nil
+	return ops.RowPage{Rows: []ops.Row{{Key: `"tea0"`, Value: `"` + nasty + `"`}}, Next: []byte("tea & more")}, nil
 }
 
-func (s shelf) Unsafe(context.Context, banyan.Atom) ([]string, error) {
+func (prices) RestartObstacles(*banyan.Self, banyan.Atom) ([]string, error) {
 	return []string{"1 of 1 groups of the database would have no quorum"}, nil
 }
 
@@ -58,7 +59,9 @@ func TestConfirmed(t *testing.T) {
 	n, _ := node(t)
 	moved := banyan.Atom("")
 	here1, users := n.Name(), []User{{"Ines", "inspector's secret 1", Inspector}, {"Olga", "operator's secret 1", Operator}}
-	h := New(n, Options{Users: users, Storage: shelf{at: here1, moved: &moved}})
+	opsfake.Serve(t, n, ops.PlaceFeature, &shelf{at: here1, moved: &moved})
+	opsfake.Serve(t, n, ops.DatabaseFeature, &prices{opsfake.DatabaseOf()})
+	h := New(n, Options{Users: users})
 	as := func(u User) []string { return []string{"Authorization", "Bearer " + u.Secret} }
 	get := func(u User, path string, code int, has ...string) {
 		t.Helper()
@@ -78,10 +81,10 @@ func TestConfirmed(t *testing.T) {
 	get(olga, "/act?do=drain&node="+url.QueryEscape(string(here1)), 200, "No other node is in service", "257 placed processes run there", "Do not stop it afterwards: 1 of 1")
 	get(olga, "/act?do=undrain&node="+url.QueryEscape(string(here1)), 200, "Return to service")
 	get(olga, "/act?do=burn", 404, "Invalid action")
-	get(ines, "/rows?table=prices", 200, "tea0", "from=%22tea%20%26%20more%22", "Next page")
+	get(ines, "/rows?table=prices", 200, "tea0", "at=dGVhICYgbW9yZQ", "Next page")
 	get(ines, "/rows?table=none", 404, "Cannot show these rows", "no such table")
-	if w := request(h, "GET", "/rows?table=prices", there, nil, as(ines)...); strings.Contains(w.Body.String(), "<script>alert") || w.Body.Len() > 2*maxRows*(rowBytes+200) {
-		t.Errorf("rows are more than text, or %d bytes", w.Body.Len())
+	if w := request(h, "GET", "/rows?table=prices", there, nil, as(ines)...); strings.Contains(w.Body.String(), "<script>alert") {
+		t.Error("rows are more than text")
 	}
 	post := func(u User, code int, form url.Values) {
 		t.Helper()

@@ -56,7 +56,7 @@ func (c *cache) get(ctx context.Context, path, key string, fresh time.Duration, 
 	if k == nil {
 		return unmade(http.StatusServiceUnavailable, "Too many of these pages are being rendered at once. Try again later.")
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience+time.Second)
+	ctx, cancel := context.WithTimeout(ctx, patience+2*time.Second)
 	defer cancel()
 	select {
 	case <-k.done:

@@ -12,13 +12,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 // loadPage is how the nodes were in the time before now.
 type loadPage struct {
-	introspect.Histories
+	ops.Histories
 	Window string
 	node   banyan.Atom
 	all    []banyan.Atom

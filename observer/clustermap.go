@@ -9,24 +9,24 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 // clusterMap is who sees whom.
 type clusterMap struct {
-	Nodes   []introspect.Node
-	Rows    []sight
-	Splits  []split
+	Nodes  []ops.Node
+	Rows   []sight
+	Splits []ops.Split
+	judged
 	Alarms  []sysmon.Alarm // about links
 	Present int            // nodes that have neither left nor are down
 	Dots    []dot
 	Lines   []line
 	Size    int // of the drawing; 0: too many nodes for one
-	Silent  int // nodes that do not answer
+	Silent  int // nodes that have not answered, and are not known to have left for good
 	More    int // nodes that are left out of the table
 }
 
@@ -39,17 +39,8 @@ type sight struct {
 
 // cell is what one node sees of another.
 type cell struct {
-	Self      bool
-	Text      string // in a word
-	Bad       bool
-	RoundTrip time.Duration // negative: not known
-	linked    bool
-}
-
-// split is two nodes that do not see each other, or only one the other.
-type split struct {
-	From, To banyan.Atom
-	Text     string
+	Self bool
+	ops.Sight
 }
 
 type dot struct {
@@ -71,22 +62,24 @@ const (
 )
 
 func loadMap(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
-	nodes, err := o.view.Nodes(ctx)
+	health, err := o.view.Health(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return mapOf(nodes), nil
+	m := mapOf(health.Nodes)
+	m.Verdict = health.Verdict()
+	return m, nil
 }
 
-func mapOf(nodes []introspect.Node) clusterMap {
-	m := clusterMap{Nodes: nodes, Splits: splits(nodes)}
+func mapOf(nodes []ops.Node) clusterMap {
+	m := clusterMap{Nodes: nodes, Splits: ops.Splits(nodes)}
 	shown := nodes[:min(len(nodes), maxSeen)]
 	m.More = len(nodes) - len(shown)
 	for _, n := range nodes {
-		if n.Missing() {
+		if n.Missing() || n.Unobservable() {
 			m.Silent++
 		}
-		if n.State != "left" && n.State != "down" {
+		if !n.Stopped() {
 			m.Present++
 		}
 		for _, a := range n.Alarms {
@@ -98,7 +91,7 @@ func mapOf(nodes []introspect.Node) clusterMap {
 	for _, n := range shown {
 		s := sight{Node: n.Name, Silent: n.Silent}
 		for _, other := range shown {
-			s.Cells = append(s.Cells, sees(n, other.Name))
+			s.Cells = append(s.Cells, cell{n.Name == other.Name, n.SightOf(other.Name)})
 		}
 		m.Rows = append(m.Rows, s)
 	}
@@ -106,60 +99,6 @@ func mapOf(nodes []introspect.Node) clusterMap {
 		m.draw()
 	}
 	return m
-}
-
-// sees is what a node sees of another: by its links, and by what it believes of members.
-func sees(n introspect.Node, other banyan.Atom) cell {
-	c := cell{Self: n.Name == other, RoundTrip: -1}
-	if c.Self || n.Silent != "" {
-		return c
-	}
-	for _, l := range n.Links {
-		if l.To == other {
-			c.Text, c.RoundTrip, c.linked = "linked", l.RoundTrip, true
-			if l.Via != "" {
-				c.Text = "through " + short(l.Via)
-			}
-		}
-	}
-	for _, b := range n.Sees {
-		if b.Node != other {
-			continue
-		}
-		if b.State == "left" || b.State == "down" {
-			c.Text = b.State
-			return c
-		}
-		if b.Reach != "reachable" && b.Reach != "indirect" {
-			c.Text, c.Bad = b.Reach, true
-		} else if c.Text == "" && len(n.Links) >= introspect.MaxLinks { // its link may be among those left out
-			c.Text = b.Reach
-		}
-	}
-	if c.Text == "" {
-		c.Text, c.Bad = "not connected", true
-	}
-	return c
-}
-
-// splits finds pairs that do not see each other.
-func splits(nodes []introspect.Node) (list []split) {
-	for i, a := range nodes {
-		for _, b := range nodes[i+1:] {
-			if a.Silent != "" || b.Silent != "" {
-				continue
-			}
-			switch x, y := sees(a, b.Name), sees(b, a.Name); {
-			case x.Bad && y.Bad:
-				list = append(list, split{a.Name, b.Name, "do not see each other"})
-			case x.Bad:
-				list = append(list, split{a.Name, b.Name, "disagree: the first does not see the second"})
-			case y.Bad:
-				list = append(list, split{b.Name, a.Name, "disagree: the first does not see the second"})
-			}
-		}
-	}
-	return list
 }
 
 // draw puts the nodes on a circle, and a line between those that see each other.
@@ -180,8 +119,8 @@ func (m *clusterMap) draw() {
 		for j := i + 1; j < n; j++ {
 			b := m.Nodes[j]
 			l := line{X1: m.Dots[i].X, Y1: m.Dots[i].Y, X2: m.Dots[j].X, Y2: m.Dots[j].Y, Title: short(a.Name) + " and " + short(b.Name)}
-			x, y := sees(a, b.Name), sees(b, a.Name)
-			if (a.Silent != "" || b.Silent != "") && !x.linked && !y.linked { // else the one that answers tells of it
+			x, y := a.SightOf(b.Name), b.SightOf(a.Name)
+			if (a.Silent != "" || b.Silent != "") && !x.Linked && !y.Linked { // else the one that answers tells of it
 				continue
 			}
 			l.Bad = x.Bad || y.Bad || slices.ContainsFunc(m.Alarms, func(x sysmon.Alarm) bool {

@@ -15,20 +15,19 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // The actions on a dead letter.
 const (
-	retry   introspect.Action = "retry"
-	discard introspect.Action = "discard"
+	retry   ops.Action = "retry"
+	discard ops.Action = "discard"
 )
 
 // The actions on all dead letters that match a filter.
 const (
-	retryAll   introspect.Action = "retry-all"
-	discardAll introspect.Action = "discard-all"
+	retryAll   ops.Action = "retry-all"
+	discardAll ops.Action = "discard-all"
 )
 
 var errDiscardAll = trouble{What: "No filter", Link: "dead-letters", Text: "See all dead letters",
@@ -44,12 +43,12 @@ const (
 
 // lettersPage lists dead letters, the most recent failure first.
 type lettersPage struct {
-	Letters  []entityview.DeadLetter
+	Letters  []ops.DeadLetter
 	Skipped  int  // on earlier pages
 	Total    int  // on all pages
 	More     bool // there are more than maxBulk, so the pages have only a part
 	Redacted bool // payloads are empty, because the role is below Operator
-	Filter   entityview.Filter
+	Filter   ops.WorkFilter
 	// Incomplete is the error that has cut the search short.
 	Incomplete string
 }
@@ -82,26 +81,32 @@ func (v lettersPage) pageAt(skipped int) string {
 	return "dead-letters?" + q.Encode()
 }
 
-func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	if o.entities == nil {
-		return nil, errNoEntities
+// deadLetters finds none if no node has started package place.
+func (o *Observer) deadLetters(ctx context.Context, f ops.WorkFilter, limit int) ([]ops.DeadLetter, error) {
+	list, err := o.place().FindDeadLetters(ctx, f, limit)
+	if errors.Is(err, ops.ErrNotStarted) && o.features().lacks(ops.PlaceFeature) {
+		return nil, nil
 	}
+	return list, err
+}
+
+func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	v := lettersPage{Filter: filterOf(q.Get), Redacted: who.role < Operator}
-	list, err := o.entities.DeadLetters(ctx, o.via(), v.Filter, maxBulk+1)
+	list, err := o.deadLetters(ctx, v.Filter, maxBulk+1)
 	if err != nil && len(list) == 0 && !v.Filtered() {
 		return nil, err
 	}
 	if err != nil {
 		v.Incomplete = reason(err)
 	}
-	coldsort.Stable(list, func(a, b entityview.DeadLetter) int { return byFailure(b, a) })
+	coldsort.Stable(list, func(a, b ops.DeadLetter) int { return byFailure(b, a) })
 	v.Total, v.More = min(len(list), maxBulk), len(list) > maxBulk
 	page, _ := strconv.Atoi(q.Get("page")) // anything else is the first
 	v.Skipped = min(max(page, 1)-1, max(v.Total-1, 0)/maxLetters) * maxLetters
 	v.Letters = list[v.Skipped:min(v.Skipped+maxLetters, v.Total)]
 	if v.Redacted {
 		for i := range v.Letters {
-			v.Letters[i].Payload = ""
+			v.Letters[i].JSON = ""
 		}
 	}
 	return v, nil
@@ -110,18 +115,15 @@ func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor
 // confirmLetter describes what retrying or discarding a dead letter does.
 func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, error) {
 	c := confirmation{deed: want, Name: "this dead letter", Kind: want.Letter}
-	if o.entities == nil {
-		return c, errNoEntities
-	}
 	c.Title, c.Then = "Retry", "It is queued again, and its attempts count from zero."
 	if want.Do == discard {
 		c.Title, c.Then = "Discard", "It is deleted permanently, and is not attempted again."
 	}
-	list, err := o.entities.DeadLetters(ctx, o.via(), entityview.Filter{}, maxBulk)
+	list, err := o.deadLetters(ctx, ops.WorkFilter{}, maxBulk)
 	if err != nil {
 		return c, err
 	}
-	i := slices.IndexFunc(list, func(l entityview.DeadLetter) bool { return l.Letter == want.Letter })
+	i := slices.IndexFunc(list, func(l ops.DeadLetter) bool { return l.ID == want.Letter })
 	if i < 0 && len(list) < maxBulk {
 		return c, trouble{What: "Dead letter not found", Why: "It may have been retried or discarded already.",
 			Link: "dead-letters", Text: "See all dead letters"}
@@ -139,15 +141,12 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 
 // resolveLetter retries or discards a dead letter. Viewers can read the event, so it has the ID and no key.
 func (o *Observer) resolveLetter(ctx context.Context, d deed, who visitor) error {
-	if o.entities == nil {
-		return errNoEntities
-	}
-	do := o.entities.RetryDeadLetter
+	do := o.place().RetryDeadLetter
 	if d.Do == discard {
-		do = o.entities.DiscardDeadLetter
+		do = o.place().DiscardDeadLetter
 	}
 	text := fmt.Sprintf("%s of dead letter %.200q by %s", d.Do, d.Letter, who.name)
-	return o.logged(ctx, "dead letters", text, func() error { return do(ctx, o.via(), d.Letter) })
+	return o.logged(ctx, "dead letters", text, func() error { return do(ctx, d.Letter) })
 }
 
 // Bulk reports whether the action applies to all dead letters that match a filter.
@@ -158,13 +157,10 @@ func (d deed) Bulk() bool { return d.Do == retryAll || d.Do == discardAll }
 func (o *Observer) confirmLetters(ctx context.Context, want deed) (confirmation, error) {
 	c := confirmation{deed: want, Kind: describeFilter(want.Filter), Title: "Retry",
 		Then: "They are queued again, and their attempts count from zero."}
-	if o.entities == nil {
-		return c, errNoEntities
-	}
 	if want.Do == discardAll {
 		c.Title, c.Then = "Discard", "They are deleted permanently, and are not attempted again."
 	}
-	list, err := o.entities.DeadLetters(ctx, o.via(), want.Filter, maxBulk)
+	list, err := o.deadLetters(ctx, want.Filter, maxBulk)
 	if len(list) == 0 {
 		return c, cmp.Or[error](err, trouble{What: "No dead letters match", Link: "dead-letters", Text: "See all dead letters",
 			Why: "They may have been retried or discarded already."})
@@ -183,9 +179,9 @@ func (o *Observer) confirmLetters(ctx context.Context, want deed) (confirmation,
 	return c, nil
 }
 
-func byFailure(a, b entityview.DeadLetter) int { return a.Failed.Compare(b.Failed) }
+func byFailure(a, b ops.DeadLetter) int { return a.Failed.Compare(b.Failed) }
 
-func describeFilter(f entityview.Filter) string {
+func describeFilter(f ops.WorkFilter) string {
 	var parts []string
 	for _, field := range [][2]string{{"Name", f.Name}, {"Sender", f.From}, {"Error contains", f.Error}} {
 		if field[1] != "" {
@@ -198,21 +194,18 @@ func describeFilter(f entityview.Filter) string {
 // resolveLetters retries or discards the dead letters that were confirmed. Viewers can read the event, so it does not
 // have the sender or the error of the filter.
 func (o *Observer) resolveLetters(ctx context.Context, d deed, who visitor) error {
-	if o.entities == nil {
-		return errNoEntities
-	}
 	defer o.pages.forget() // also after an error, because some may be gone
-	do, verb := o.entities.RetryDeadLetter, retry
+	do, verb := o.place().RetryDeadLetter, retry
 	if d.Do == discardAll {
-		do, verb = o.entities.DiscardDeadLetter, discard
+		do, verb = o.place().DiscardDeadLetter, discard
 	}
 	work, cancel := context.WithTimeout(ctx, bulkTime)
 	defer cancel()
-	list, err := o.entities.DeadLetters(work, o.via(), d.Filter, maxBulk)
+	list, err := o.deadLetters(work, d.Filter, maxBulk)
 	if err != nil {
 		return fmt.Errorf("nothing was changed, because the dead letters could not be read: %s", reason(err))
 	}
-	list = slices.DeleteFunc(list, func(l entityview.DeadLetter) bool { return l.Failed.UnixMicro() > d.Until })
+	list = slices.DeleteFunc(list, func(l ops.DeadLetter) bool { return l.Failed.UnixMicro() > d.Until })
 	coldsort.Stable(list, byFailure)
 	text := fmt.Sprintf("%s of %d %s", verb, len(list), plural(len(list), "dead letter", "dead letters"))
 	if d.Filter.Name != "" {
@@ -220,8 +213,8 @@ func (o *Observer) resolveLetters(ctx context.Context, d deed, who visitor) erro
 	}
 	return o.logged(ctx, "dead letters", text+" by "+who.name, func() error {
 		var done atomic.Int64
-		err := entityview.ResolveAll(work, list, verb == retry, func(i int) error {
-			if err := do(work, o.via(), list[i].Letter); err != nil && !errors.Is(err, entityview.ErrResolved) {
+		err := ops.ResolveAll(work, list, verb == retry, func(i int) error {
+			if err := do(work, list[i].ID); err != nil && !errors.Is(err, ops.ErrNoDeadLetter) {
 				return err
 			}
 			done.Add(1)

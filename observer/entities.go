@@ -12,9 +12,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // The entity pages are the list of kinds (this file), the keys of a kind, one entity, and the dead letters. Their load
@@ -32,28 +30,17 @@ type entitiesPage struct {
 	// DeadLettersError says why the count is unknown.
 	DeadLettersError string
 	// ConsumersUnknown names the nodes that have reported their kinds, but not their consumers.
-	ConsumersUnknown []string
-	Silent           []introspect.Failure
+	ConsumersUnknown []banyan.Atom
+	Silent           []ops.Failure
 }
 
 type entityKind struct {
 	Name       string
-	Nodes      []kindOnNode
-	Hot        []hotKey
-	Indexes    []entityview.Index
+	Nodes      []ops.EntityFigures
+	Hot        []ops.HotKey
+	Indexes    []ops.IndexStatus
 	IndexError string
-	Consumers  []entityview.Consumer
-}
-
-type kindOnNode struct {
-	Node                  banyan.Atom
-	Shards, Awake         int
-	Starts, Failed, Moves uint64
-}
-
-type hotKey struct {
-	introspect.HotEntity
-	Node banyan.Atom
+	Consumers  []ops.Consumer
 }
 
 const (
@@ -61,56 +48,53 @@ const (
 	// maxAutoHot is the number of running entities on a node above which hot keys are measured only on request. A
 	// measurement scans all processes twice.
 	maxAutoHot = 20_000
-	// maxDeadCount is where introspect.Outbox stops counting.
+	// maxDeadCount is where ops.OutboxStats stops counting.
 	maxDeadCount = 1000
 	// jobsKind is the kind that package place adds to a service with job types.
 	jobsKind = "banyan_jobs"
 )
 
-var errNoEntities = trouble{What: "Entities are not available",
-	Why: "This page is for programs that use package place. If yours does: " + setStorage}
-
-const setStorage = "set Options.Storage to storage.New(node), from package introspect/storage."
-
-// via is the node that the entity pages ask.
-func (o *Observer) via() string { return string(o.nodeWith(placeFeature)) }
-
 func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	s, ok := o.opts.Storage.(introspect.EntityStorage)
-	if !ok || o.entities == nil {
-		return nil, errNoEntities
-	}
 	var v entitiesPage
-	list, silent, err := s.AllEntities(ctx, o.nodeWith(placeFeature), 0)
+	report, err := o.place().AllEntities(ctx, 0)
 	if err == nil && who.role >= Inspector {
-		v.HotSkipped = !q.Has("hot") && mostRunning(list) > maxAutoHot
+		v.HotSkipped = !q.Has("hot") && mostRunning(report.List) > maxAutoHot
 		if !v.HotSkipped {
-			list, silent, err = s.AllEntities(ctx, o.nodeWith(placeFeature), maxHotKeys)
+			report, err = o.place().AllEntities(ctx, maxHotKeys)
 		}
+	}
+	if errors.Is(err, ops.ErrNotStarted) {
+		v.Silent = o.features().failures()
+		return v, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	v.Kinds, v.Silent = byKind(list), silent
+	v.Kinds, v.Silent = byKind(report), report.Failures()
+	for _, f := range o.features().failures() { // also those that gossip has not met
+		if !slices.Contains(report.Silent, f.Node) && !slices.Contains(nodesOfKinds(report.List), f.Node) {
+			v.Silent = append(v.Silent, f)
+		}
+	}
 
 	// The indexes are read from the database. A shorter timeout keeps the page useful without a quorum.
-	ctx, cancel := context.WithTimeout(ctx, introspect.Patience)
+	ctx, cancel := context.WithTimeout(ctx, ops.Patience)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := range v.Kinds {
 		wg.Go(func() {
 			k := &v.Kinds[i]
 			var err error
-			k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name)
+			k.Indexes, err = ops.PlaceAt(k.Nodes[0].Node).Indexes(ctx, k.Name)
 			if err != nil {
 				k.IndexError = reasonFor(who, err)
 			}
 		})
 	}
-	var consumers []entityview.Consumer
-	var noConsumers []entityview.Silent
-	wg.Go(func() { consumers, noConsumers = o.entities.Consumers(ctx, nodesOfKinds(list)) })
-	v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, list)
+	var consumers []ops.Consumer
+	var noConsumers []ops.Unanswered
+	wg.Go(func() { consumers, noConsumers = nodesOfKinds(report.List).Consumers(ctx) })
+	v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, report.List)
 	if err != nil {
 		v.DeadLettersError = reasonFor(who, err)
 	}
@@ -119,15 +103,15 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 	return v, nil
 }
 
-func nodesOfKinds(kinds []introspect.EntityKind) (nodes []string) {
+func nodesOfKinds(kinds []ops.EntityFigures) (nodes ops.Places) {
 	for _, k := range kinds {
-		nodes = append(nodes, string(k.Node))
+		nodes = append(nodes, k.Node)
 	}
 	slices.Sort(nodes)
 	return slices.Compact(nodes)
 }
 
-func (v *entitiesPage) setConsumers(consumers []entityview.Consumer, silent []entityview.Silent, who visitor) {
+func (v *entitiesPage) setConsumers(consumers []ops.Consumer, silent []ops.Unanswered, who visitor) {
 	for _, c := range consumers {
 		if c.Error != "" && who.role < Inspector {
 			c.Error = "The reason needs the inspector role."
@@ -143,46 +127,44 @@ func (v *entitiesPage) setConsumers(consumers []entityview.Consumer, silent []en
 
 // reasonFor is like reason, but keeps from viewers the errors that may contain a key.
 func reasonFor(who visitor, err error) string {
+	if errors.Is(err, errUncounted) {
+		return "They are not known yet, because a node has just started."
+	}
 	if who.role < Inspector && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, banyan.ErrTimeout) {
 		return "The reason needs the inspector role."
 	}
 	return reason(err)
 }
 
-// countDeadLetters returns the highest count that the nodes of the kinds have in memory, or -1 if none answers. It does
-// not read the letters: that is a transaction over all groups of the database, which takes seconds in a busy cluster.
-func (o *Observer) countDeadLetters(ctx context.Context, kinds []introspect.EntityKind) (n int, more bool, _ error) {
-	s, ok := o.opts.Storage.(introspect.OutboxStorage)
-	if !ok {
-		return -1, false, errNoEntities
+var errUncounted = errors.New("the nodes have just started")
+
+// countDeadLetters returns the highest count that the nodes of the kinds have in memory, or -1 if none has any yet. It
+// does not read the letters: that is a transaction over all groups of the database, which takes seconds in a busy
+// cluster.
+func (o *Observer) countDeadLetters(ctx context.Context, kinds []ops.EntityFigures) (n int, more bool, _ error) {
+	nodes := nodesOfKinds(append(slices.Clip(kinds), ops.EntityFigures{Node: cmp.Or(o.place().Node, o.node.Name())}))
+	all, silent := nodes.Outboxes(ctx)
+	var counts []int
+	for i, stats := range all {
+		if !stats.Uncounted && !slices.ContainsFunc(silent, func(s ops.Unanswered) bool { return s.Node == nodes[i] }) {
+			counts = append(counts, stats.DeadLetters)
+		}
 	}
-	nodes := []banyan.Atom{cmp.Or(o.nodeWith(placeFeature), o.node.Name())}
-	for _, k := range kinds {
-		nodes = append(nodes, k.Node)
+	isPartial := len(counts) < len(nodes)
+	switch {
+	case len(counts) > 0 && slices.Max(counts) > 0:
+		n = slices.Max(counts)
+		return n, n >= maxDeadCount || slices.Min(counts) < n || isPartial, nil
+	case len(silent) > 0:
+		return -1, false, silent[0].Err
+	case isPartial:
+		return -1, false, errUncounted
 	}
-	slices.Sort(nodes)
-	nodes = slices.Compact(nodes)
-	counts, errs := make([]int, len(nodes)), make([]error, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
-		wg.Go(func() {
-			stats, err := s.Outbox(ctx, node)
-			counts[i] = stats.DeadLetters
-			if err != nil && !errors.Is(err, banyan.ErrNoProcess) {
-				counts[i], errs[i] = -1, err
-			}
-		})
-	}
-	wg.Wait()
-	n = slices.Max(counts)
-	if n < 0 {
-		return n, false, errs[0]
-	}
-	return n, n >= maxDeadCount || n > 0 && slices.Min(counts) < n, nil
+	return 0, false, nil
 }
 
 // mostRunning returns the highest number of running entities on one node.
-func mostRunning(list []introspect.EntityKind) (most int) {
+func mostRunning(list []ops.EntityFigures) (most int) {
 	running := map[banyan.Atom]int{}
 	for _, k := range list {
 		running[k.Node] += k.Awake
@@ -191,21 +173,10 @@ func mostRunning(list []introspect.EntityKind) (most int) {
 	return most
 }
 
-// byKind merges the statistics of all nodes, which are sorted by kind. The program's own kinds come first.
-func byKind(list []introspect.EntityKind) (kinds []entityKind) {
-	for _, f := range list {
-		if len(kinds) == 0 || kinds[len(kinds)-1].Name != f.Name {
-			kinds = append(kinds, entityKind{Name: f.Name})
-		}
-		k := &kinds[len(kinds)-1]
-		k.Nodes = append(k.Nodes, kindOnNode{f.Node, f.Shards, f.Awake, f.Starts, f.Failed, f.Moves})
-		for _, h := range f.Hottest {
-			k.Hot = append(k.Hot, hotKey{h, f.Node})
-		}
-		coldsort.Stable(k.Hot, func(a, b hotKey) int {
-			return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue))
-		})
-		k.Hot = k.Hot[:min(len(k.Hot), maxHotKeys)]
+// byKind puts the program's own kinds first.
+func byKind(report ops.EntityReport) (kinds []entityKind) {
+	for _, k := range report.Kinds(maxHotKeys) {
+		kinds = append(kinds, entityKind{Name: k.Kind, Nodes: k.Nodes, Hot: k.Hottest})
 	}
 	if i := slices.IndexFunc(kinds, func(k entityKind) bool { return k.Name == jobsKind }); i >= 0 {
 		kinds = slices.Concat(kinds[:i], kinds[i+1:], kinds[i:i+1])
@@ -215,7 +186,7 @@ func byKind(list []introspect.EntityKind) (kinds []entityKind) {
 
 // kindError turns the error for an unknown kind into a page with status 404.
 func kindError(kind string, err error) error {
-	if !errors.Is(err, entityview.ErrUnknownKind) {
+	if !errors.Is(err, ops.ErrUnknownKind) {
 		return err
 	}
 	return trouble{What: "Kind not found", Link: "entities", Text: "See all kinds",

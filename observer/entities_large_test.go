@@ -3,53 +3,44 @@
 package observer
 
 import (
-	"context"
+	"fmt"
 	"strings"
 	"testing"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 )
 
-// largeStorage has a million running entities, and an index that is being built.
-type largeStorage struct {
-	introspect.Storage
-	introspect.EntityStorage
-	entityview.Provider
-	outboxErr error
+// largePlace has a million running entities, and an index that is being built. It panics if keys are listed.
+type largePlace struct{ opsfake.Place }
+
+func (*largePlace) Indexes(*banyan.Self, string) ([]ops.IndexStatus, error) {
+	return []ops.IndexStatus{{Name: "total", Missing: 192, Shards: 256}}, nil
 }
 
-func (s largeStorage) Outbox(context.Context, banyan.Atom) (introspect.Outbox, error) {
-	return introspect.Outbox{DeadLetters: maxDeadCount}, s.outboxErr
-}
-
-func (largeStorage) AllEntities(_ context.Context, _ banyan.Atom, hottest int) ([]introspect.EntityKind, []introspect.Failure, error) {
-	k := introspect.EntityKind{Name: "cart", Node: "a@host", Shards: 256, Awake: 1_000_000}
-	if hottest > 0 {
-		k.Hottest = []introspect.HotEntity{{Key: "bestseller", Rate: 9}}
+func (*largePlace) DeadLetters(_ *banyan.Self, after string) (list []ops.DeadLetter, _ error) {
+	for i := range 1000 {
+		list = append(list, ops.DeadLetter{ID: fmt.Sprint(after, i%10)})
 	}
-	return []introspect.EntityKind{k}, nil, nil
+	return list, nil
 }
 
-// largeSource panics if keys are listed.
-type largeSource struct{ entityview.Source }
-
-func (largeSource) Indexes(context.Context, string, string) ([]entityview.Index, error) {
-	return []entityview.Index{{Name: "total", Built: 64, Shards: 256}}, nil
-}
-
-func (largeSource) Consumers(_ context.Context, nodes []string) ([]entityview.Consumer, []entityview.Silent) {
-	return nil, []entityview.Silent{{Node: nodes[0], Err: banyan.ErrTimeout}}
-}
-
-func (largeSource) DeadLetters(_ context.Context, _ string, _ entityview.Filter, limit int) ([]entityview.DeadLetter, error) {
-	return make([]entityview.DeadLetter, limit), nil
+// observeLargePlace reports the kind on the local node, and on the others.
+func observeLargePlace(t *testing.T, stats ops.OutboxStats, role Role, others ...banyan.Atom) *Observer {
+	n := banyantest.Node(t)
+	p := &largePlace{opsfake.Place{Stats: stats}}
+	for _, node := range append([]banyan.Atom{n.Name()}, others...) {
+		hot := []ops.HotEntity{{Key: "bestseller", Rate: 9}}
+		p.Kinds = append(p.Kinds, ops.EntityFigures{Kind: "cart", Node: node, Shards: 256, Awake: 1_000_000, Hot: hot})
+	}
+	opsfake.Serve(t, n, ops.PlaceFeature, p)
+	return New(n, Options{Local: role})
 }
 
 func TestEntitiesOfALargeCluster(t *testing.T) {
-	h := New(banyantest.Node(t), Options{Local: Inspector, Storage: largeStorage{Provider: entityview.Provide(largeSource{})}})
+	h := observeLargePlace(t, ops.OutboxStats{DeadLetters: maxDeadCount}, Inspector, "a@host")
 	says(t, h, "/entities", 200, "64 of 256 shards")
 	says(t, h, "/entities", 200, "1,000 or more")
 	says(t, h, "/entities", 200, "Measure once")
@@ -62,21 +53,9 @@ func TestEntitiesOfALargeCluster(t *testing.T) {
 }
 
 func TestEntitiesSayWhyDeadLettersAreNotCounted(t *testing.T) {
-	s := largeStorage{Provider: entityview.Provide(largeSource{}), outboxErr: banyan.ErrTimeout}
-	h := New(banyantest.Node(t), Options{Storage: s})
-	says(t, h, "/entities", 200, "could not be counted. The request timed out.")
+	h := observeLargePlace(t, ops.OutboxStats{}, Viewer, "a@host")
+	says(t, h, "/entities", 200, "could not be counted.")
 	says(t, h, "/entities", 200, "64 of 256 shards")
-}
-
-func TestEntitiesNeedASource(t *testing.T) {
-	n := banyantest.Node(t)
-	for _, s := range []introspect.Storage{nil, shelf{}} {
-		h := New(n, Options{Local: Operator, Storage: s})
-		if strings.Contains(request(h, "GET", "/tree", withLink, nil).Body.String(), "/entities") {
-			t.Errorf("the menu has Entities with the storage %T", s)
-		}
-		for _, path := range []string{"/entities", "/keys", "/entity", "/dead-letters", "/job-queues", "/act?do=retry&letter=x"} {
-			says(t, h, path, 404, "Entities are not available")
-		}
-	}
+	says(t, observeLargePlace(t, ops.OutboxStats{Uncounted: true}, Viewer), "/entities", 200, "not known yet")
+	says(t, observeLargePlace(t, ops.OutboxStats{}, Viewer), "/entities", 200, "There are no dead letters.")
 }

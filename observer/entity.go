@@ -13,20 +13,19 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // entityPage describes one entity.
 type entityPage struct {
-	Kind, Key string
-	entityview.Status
+	ops.EntityInfo
 
 	NotSaved  string // why the kind has no stored state
 	ReadError string // why the stored state could not be read
 	Stored    bool
 	Changed   time.Time
-	Reminders []entityview.Scheduled
-	Outbox    []entityview.Scheduled
+	Reminders []ops.Scheduled
+	Outbox    []ops.Scheduled
 	Logs      []entityLog
 	LogsError string // why the names of the logs could not be read
 
@@ -43,47 +42,48 @@ type entityPage struct {
 const maxStateBytes = 64 << 10
 
 // OutboxCut reports whether the entity may have more posts and jobs than are listed.
-func (v entityPage) OutboxCut() bool { return len(v.Outbox) >= entityview.MaxOutbox }
+func (v entityPage) OutboxCut() bool { return len(v.Outbox) >= ops.MaxOutbox }
 
 func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	if o.entities == nil {
-		return nil, errNoEntities
-	}
-	v := entityPage{Kind: q.Get("kind"), Key: q.Get("key"), Redacted: who.role < Operator}
-	if v.Key == "" || len(v.Key) > entityview.MaxKey || !utf8.ValidString(v.Key) {
+	v := entityPage{Redacted: who.role < Operator}
+	v.Kind, v.Key = q.Get("kind"), q.Get("key")
+	if v.Key == "" || len(v.Key) > ops.MaxEntityKey || !utf8.ValidString(v.Key) {
 		return nil, trouble{What: "Invalid key", Link: "entities", Text: "See all kinds",
-			Why: fmt.Sprintf("A key has 1 to %d bytes of UTF-8.", entityview.MaxKey)}
+			Why: fmt.Sprintf("A key has 1 to %d bytes of UTF-8.", ops.MaxEntityKey)}
 	}
-	var err error
-	v.Status, err = o.entities.Status(ctx, o.via(), v.Kind, v.Key)
+	at, err := o.place().Declaring(ctx, v.Kind)
 	if err != nil {
 		return nil, kindError(v.Kind, err)
 	}
-	switch s, err := o.entities.Stored(ctx, o.via(), v.Kind, v.Key); {
-	case errors.Is(err, entityview.ErrNotSaved):
+	v.EntityInfo, err = at.Entity(ctx, v.Kind, v.Key)
+	if err != nil {
+		return nil, err
+	}
+	switch s, err := at.Get(ctx, v.Kind, v.Key); {
+	case errors.Is(err, ops.ErrNotReadable):
 		v.NotSaved = err.Error()
 	case err != nil:
 		v.ReadError = reason(err)
 	default:
 		v.setStored(s)
-		o.loadEntityLogs(ctx, &v, q)
+		v.loadLogs(ctx, at, q)
 	}
 	return v, nil
 }
 
-func (v *entityPage) setStored(s entityview.Stored) {
+func (v *entityPage) setStored(s ops.StoredEntity) {
 	v.Stored = s.Version != ""
 	v.Changed = s.Changed
 	v.Reminders = s.Reminders
 	v.Outbox = s.Outbox
 	if !v.Redacted {
 		v.Version, v.StateBytes, v.Problem = s.Version, len(s.JSON), s.Problem
-		v.State, v.StateCut = indentState(s.JSON)
+		v.State, v.StateCut = indentState([]byte(ops.PlainJSON(string(s.JSON))))
 		return
 	}
-	for _, list := range [][]entityview.Scheduled{v.Reminders, v.Outbox} {
+	for _, list := range [][]ops.Scheduled{v.Reminders, v.Outbox} {
 		for i := range list {
-			list[i].Payload = ""
+			list[i].JSON = ""
 		}
 	}
 }

@@ -6,8 +6,9 @@ import (
 	"context"
 	"errors"
 	"net/url"
+	"strings"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // keysPage is one page of the stored keys of a kind.
@@ -18,7 +19,7 @@ type keysPage struct {
 	NotSaved            string // why the kind has no keys to list
 
 	// Duplicates are read for the first page of all keys only.
-	Duplicates      []entityview.Duplicate
+	Duplicates      []ops.Duplicate
 	MoreDuplicates  bool // values or keys have been left out
 	DuplicatesError string
 	Redacted        bool // the values are empty: they are part of the state, and the role is below Operator
@@ -31,14 +32,17 @@ const (
 )
 
 func loadKeys(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	if o.entities == nil {
-		return nil, errNoEntities
-	}
 	v := keysPage{Kind: q.Get("kind"), Prefix: q.Get("prefix"), After: q.Get("after"), Redacted: who.role < Operator}
-	var err error
-	v.Keys, err = o.entities.Keys(ctx, o.via(), v.Kind, v.Prefix, v.After, maxKeys+1)
+	at, err := o.place().Declaring(ctx, v.Kind)
+	if err == nil {
+		v.Keys, err = at.Keys(ctx, ops.KeysQuery{Kind: v.Kind, Prefix: v.Prefix, After: v.After, Limit: maxKeys + 1})
+	}
+	if pasted := unpasted(v.Prefix, v.Kind); err == nil && len(v.Keys) == 0 && v.After == "" && pasted != v.Prefix {
+		v.Prefix = pasted
+		v.Keys, err = at.Keys(ctx, ops.KeysQuery{Kind: v.Kind, Prefix: v.Prefix, Limit: maxKeys + 1})
+	}
 	switch {
-	case errors.Is(err, entityview.ErrNotSaved):
+	case errors.Is(err, ops.ErrNotReadable):
 		v.NotSaved = err.Error()
 	case err != nil:
 		return nil, kindError(v.Kind, err)
@@ -46,13 +50,13 @@ func loadKeys(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 		v.Keys, v.Next = v.Keys[:maxKeys], v.Keys[maxKeys-1]
 	}
 	if v.NotSaved == "" && v.Prefix == "" && v.After == "" {
-		o.loadDuplicates(ctx, &v)
+		v.loadDuplicates(ctx, at)
 	}
 	return v, nil
 }
 
-func (o *Observer) loadDuplicates(ctx context.Context, v *keysPage) {
-	list, err := o.entities.Duplicates(ctx, o.via(), v.Kind)
+func (v *keysPage) loadDuplicates(ctx context.Context, at ops.Place) {
+	list, err := at.Duplicates(ctx, v.Kind)
 	if err != nil {
 		v.DuplicatesError = reason(err)
 		return
@@ -67,4 +71,16 @@ func (o *Observer) loadDuplicates(ctx context.Context, v *keysPage) {
 		}
 		v.Duplicates = append(v.Duplicates, d)
 	}
+}
+
+// unpasted removes from a search what comes with pasting: white space, and the kind as lists show it. Since a key may
+// contain both, it is for a search that has found nothing.
+func unpasted(search, kind string) string {
+	search = strings.TrimSpace(search)
+	for _, separator := range []string{"/", ":"} {
+		if key, ok := strings.CutPrefix(strings.TrimPrefix(search, "place/"), kind+separator); ok {
+			return key
+		}
+	}
+	return search
 }

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // entityLog is a page of one log of an entity, newest first.
@@ -33,9 +33,9 @@ const (
 	maxEntryBytes = 4 << 10
 )
 
-// loadEntityLogs reads the latest entries of each log, or older ones of the log that the query names.
-func (o *Observer) loadEntityLogs(ctx context.Context, v *entityPage, q url.Values) {
-	names, err := o.entities.Logs(ctx, o.via(), v.Kind)
+// loadLogs reads the latest entries of each log, or older ones of the log that the query names.
+func (v *entityPage) loadLogs(ctx context.Context, at ops.Place, q url.Values) {
+	names, err := at.Logs(ctx, v.Kind)
 	if err != nil {
 		v.LogsError = reason(err)
 		return
@@ -51,7 +51,7 @@ func (o *Observer) loadEntityLogs(ctx context.Context, v *entityPage, q url.Valu
 	for i := range v.Logs {
 		wg.Go(func() {
 			l := &v.Logs[i]
-			page, err := o.entities.Log(ctx, o.via(), v.Kind, l.Name, v.Key, l.Before, maxLogEntries)
+			page, err := at.LogPage(ctx, ops.LogQuery{Kind: v.Kind, Key: v.Key, Log: l.Name, Before: l.Before, Limit: maxLogEntries})
 			if err != nil {
 				l.ReadError = reason(err)
 				return
@@ -65,10 +65,11 @@ func (o *Observer) loadEntityLogs(ctx context.Context, v *entityPage, q url.Valu
 	wg.Wait()
 }
 
-func logEntryOf(e entityview.LogEntry, redacted bool) logEntry {
+func logEntryOf(e ops.LogEntry, redacted bool) logEntry {
 	if redacted {
 		return logEntry{Time: e.Time}
 	}
-	n := min(len(e.JSON), maxEntryBytes)
-	return logEntry{e.Time, strings.ToValidUTF8(string(e.JSON[:n]), ""), n < len(e.JSON)}
+	text := ops.PlainJSON(string(e.JSON))
+	n := min(len(text), maxEntryBytes)
+	return logEntry{e.Time, strings.ToValidUTF8(text[:n], ""), n < len(text)}
 }

@@ -10,24 +10,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/introspect"
-)
-
-// A feature is a package with pages of its own. A node uses it if it has registered this name.
-type feature = banyan.Atom
-
-const (
-	databaseFeature feature = "banyan_db"
-	placeFeature    feature = "banyan_place"
-	workflowFeature feature = "banyan_workflows"
 )
 
 const (
-	featuresFresh   = 5 * time.Second             // the age at which a request has them refreshed
-	featuresWait    = 250 * time.Millisecond      // how long a request waits for a refresh, except for the first
-	featuresTimeout = 3 * introspect.Patience / 2 // of a refresh
+	featuresFresh   = 5 * time.Second        // the age at which a request has them refreshed
+	featuresWait    = 250 * time.Millisecond // how long a request waits for a refresh, except for the first
+	featuresTimeout = 3 * ops.Patience / 2   // of a refresh
 )
 
 // featureCache holds the features of the cluster's nodes.
@@ -43,9 +32,9 @@ type features []nodeFeatures
 
 type nodeFeatures struct {
 	node    banyan.Atom
-	uses    []feature // of a silent node, those of its last answer
+	uses    []ops.Feature // of a silent node, those of its last answer
 	silent  bool
-	unknown bool // it runs another version, or lacks package introspect
+	unknown bool // it runs another version, or has no inspector
 }
 
 // features returns the last known features.
@@ -78,9 +67,8 @@ func (o *Observer) askFeatures(done chan struct{}) {
 	defer close(done)
 	ctx, cancel := context.WithTimeout(o.node.Context(context.Background()), featuresTimeout)
 	defer cancel()
-	view := introspect.Through(o.view.Via()) // this short timeout must not make o.view fail over
-	nodes, err := friend.Of[introspect.View]().Registered(ctx, view,
-		databaseFeature, placeFeature, workflowFeature, ops.RosterFeature)
+	view := ops.Through(o.view.Via()) // this short timeout must not make o.view fail over
+	nodes, err := view.Features(ctx)
 	if err != nil {
 		return // the pages report it
 	}
@@ -106,17 +94,32 @@ func (all features) of(node banyan.Atom) nodeFeatures {
 }
 
 // has reports whether a node is known to use f.
-func (all features) has(f feature) bool {
+func (all features) has(f ops.Feature) bool {
 	return slices.ContainsFunc(all, func(n nodeFeatures) bool { return slices.Contains(n.uses, f) })
 }
 
 // mayHave is has, but also true if that cannot be determined.
-func (all features) mayHave(f feature) bool {
+func (all features) mayHave(f ops.Feature) bool {
 	return all == nil || all.has(f) || slices.ContainsFunc(all, func(n nodeFeatures) bool { return n.unknown })
 }
 
+// lacks reports whether all nodes have answered, and none uses f.
+func (all features) lacks(f ops.Feature) bool {
+	return !all.mayHave(f) && !slices.ContainsFunc(all, func(n nodeFeatures) bool { return n.silent })
+}
+
+// failures returns the nodes that have not answered.
+func (all features) failures() (list []ops.Failure) {
+	for _, n := range all {
+		if n.silent {
+			list = append(list, ops.Failure{Node: n.node, Why: "no response, or the node runs another version"})
+		}
+	}
+	return list
+}
+
 // nodeWith returns the node to ask about f: the usual one, unless that lacks f and another node has it.
-func (o *Observer) nodeWith(f feature) banyan.Atom {
+func (o *Observer) nodeWith(f ops.Feature) banyan.Atom {
 	all, via := o.features(), o.view.Via()
 	if usual := all.of(cmp.Or(via, o.node.Name())); usual.silent || slices.Contains(usual.uses, f) {
 		return via
@@ -129,16 +132,11 @@ func (o *Observer) nodeWith(f feature) banyan.Atom {
 	return via
 }
 
-// storageHas reports whether Options.Storage may have something to show about f. A Storage that the program has
-// implemented itself need not depend on what the nodes run.
-func (o *Observer) storageHas(f feature) bool {
-	return o.opts.Storage != nil && (o.entities == nil || o.features().mayHave(f))
-}
+// place returns the node to ask about placed processes and entities.
+func (o *Observer) place() ops.Place { return ops.PlaceAt(o.nodeWith(ops.PlaceFeature)) }
 
-// showsDatabase reports whether there is a database page, which needs no Storage.
-func (o *Observer) showsDatabase() bool {
-	return o.features().has(databaseFeature) || o.storageHas(databaseFeature)
-}
+// database returns the node to ask about the database.
+func (o *Observer) database() ops.DB { return ops.DBAt(o.nodeWith(ops.DatabaseFeature)) }
 
-// showsPagesOf reports whether the pages of package place or workflow have data.
-func (o *Observer) showsPagesOf(f feature) bool { return o.entities != nil && o.features().mayHave(f) }
+// shows reports whether the pages of a feature may have data.
+func (o *Observer) shows(f ops.Feature) bool { return o.features().mayHave(f) }

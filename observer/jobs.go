@@ -3,17 +3,15 @@
 package observer
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // jobsPath has two words, so that it does not collide with the path of a Sheet.
@@ -21,38 +19,44 @@ const jobsPath = "job-queues"
 
 // The actions on a job type.
 const (
-	pauseJobs  introspect.Action = "pause-jobs"
-	resumeJobs introspect.Action = "resume-jobs"
+	pauseJobs  ops.Action = "pause-jobs"
+	resumeJobs ops.Action = "resume-jobs"
 )
 
 const maxWork = 100 // on the page
 
-var workStates = []string{"running", "waiting", "delayed"}
-
 // jobsPage lists the job types and, for an Inspector, the pending jobs and posts.
 type jobsPage struct {
-	Types    []entityview.JobType
-	Filter   entityview.Filter
-	Work     []entityview.Work
+	Types    []ops.JobStats
+	Filter   ops.WorkFilter
+	Work     []ops.Work
 	More     bool
 	Redacted bool // payloads are empty, because the role is below Operator
-	Silent   []introspect.Failure
+	Silent   []ops.Failure
+
+	hasWorkflows bool
 }
 
+// HasWorkflows reports whether there may be steps, which are listed with their runs.
+func (v jobsPage) HasWorkflows() bool { return v.hasWorkflows }
+
+// AllPaused reports whether all work is paused.
+func (v jobsPage) AllPaused() bool { return ops.IsPaused(v.Types, ops.AllWork) }
+
 // States are the choices of the filter.
-func (jobsPage) States() []string { return workStates }
+func (jobsPage) States() []ops.WorkState { return ops.WorkStates }
 
 // Filtered reports whether the list is a selection.
-func (v jobsPage) Filtered() bool { return v.Filter != entityview.Filter{} }
+func (v jobsPage) Filtered() bool { return v.Filter != ops.WorkFilter{} }
 
 // filterOf reads a filter, without its state, from a form or a URL. It drops the white space that comes with pasting.
-func filterOf(get func(string) string) entityview.Filter {
+func filterOf(get func(string) string) ops.WorkFilter {
 	field := func(name string) string { return strings.TrimSpace(get(name)) }
-	return entityview.Filter{Name: field("name"), From: field("from"), Error: field("error")}
+	return ops.WorkFilter{Name: field("name"), From: field("from"), Error: field("error")}
 }
 
 // filterQuery is the reverse of filterOf.
-func filterQuery(f entityview.Filter) url.Values {
+func filterQuery(f ops.WorkFilter) url.Values {
 	q := url.Values{}
 	for name, value := range map[string]string{"name": f.Name, "from": f.From, "error": f.Error} {
 		if value != "" {
@@ -63,19 +67,14 @@ func filterQuery(f entityview.Filter) url.Values {
 }
 
 // searches reports whether a filter has to look at each item.
-func searches(f entityview.Filter) bool { return f.Name != "" || f.From != "" || f.Error != "" }
+func searches(f ops.WorkFilter) bool { return f.Name != "" || f.From != "" || f.Error != "" }
 
 // jobNodes returns the nodes of the cluster, first the one that is queried.
-func (o *Observer) jobNodes(ctx context.Context) (nodes []string, _ error) {
-	if o.entities == nil {
-		return nil, errNoEntities
-	}
+func (o *Observer) jobNodes(ctx context.Context) (ops.Places, error) {
 	names, err := o.view.Names(ctx)
-	for _, name := range names {
-		nodes = append(nodes, string(name))
-		if name == o.nodeWith(placeFeature) {
-			nodes[0], nodes[len(nodes)-1] = string(name), nodes[0]
-		}
+	nodes := slices.Clone(names)
+	if i := slices.Index(nodes, cmp.Or(o.place().Node, o.node.Name())); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
 	return nodes, err
 }
@@ -86,34 +85,26 @@ func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 		return nil, err
 	}
 	v := jobsPage{Filter: filterOf(q.Get), Redacted: who.role < Operator}
-	if slices.Contains(workStates, q.Get("state")) {
-		v.Filter.State = q.Get("state")
+	if state := ops.WorkState(q.Get("state")); slices.Contains(ops.WorkStates, state) {
+		v.Filter.State = state
 	}
-	var work entityview.WorkList
-	var noTypes, noWork []entityview.Silent
+	work := ops.WorkList{Complete: true}
+	var noTypes, noWork []ops.Unanswered
 	var wg sync.WaitGroup
 	if who.role >= Inspector {
-		wg.Go(func() { work, noWork = o.entities.Work(ctx, nodes, v.Filter, maxWork) })
+		wg.Go(func() { work, noWork = nodes.Work(ctx, v.Filter, maxWork) })
 	}
-	v.Types, noTypes = o.entities.Jobs(ctx, nodes)
+	v.Types, noTypes = nodes.Jobs(ctx)
 	wg.Wait()
 
-	v.Work, v.More = work.List, work.More
+	v.Work, v.More = work.List, !work.Complete
 	if v.Redacted {
 		for i := range v.Work {
-			v.Work[i].Payload = ""
+			v.Work[i].JSON = ""
 		}
 	}
-	for _, s := range slices.Concat(noTypes, noWork) {
-		node := banyan.Atom(s.Node)
-		why := strings.TrimSuffix(reason(s.Err), ".")
-		if errors.Is(s.Err, banyan.ErrNoConnection) {
-			why = "the node is unreachable"
-		}
-		if !slices.ContainsFunc(v.Silent, func(f introspect.Failure) bool { return f.Node == node }) {
-			v.Silent = append(v.Silent, introspect.Failure{Node: node, Why: why})
-		}
-	}
+	v.Silent = ops.Failures(slices.Concat(noTypes, noWork))
+	v.hasWorkflows = o.features().has(ops.WorkflowFeature)
 	return v, nil
 }
 
@@ -128,8 +119,15 @@ func (o *Observer) confirmPause(ctx context.Context, want deed) (confirmation, e
 	if err != nil {
 		return c, err
 	}
-	types, silent := o.entities.Jobs(ctx, nodes)
-	if i := slices.IndexFunc(types, func(j entityview.JobType) bool { return j.Name == want.Job }); i >= 0 {
+	types, silent := nodes.Jobs(ctx)
+	if want.Job == ops.AllWork {
+		c.Name, c.Then = "all work", "This applies to all jobs, posts, reminders and consumers, except those that are paused by name."
+		return c, nil
+	}
+	if want.Do == resumeJobs && ops.IsPaused(types, ops.AllWork) {
+		c.Then = "All work is paused as well, so these jobs keep waiting until you resume that too."
+	}
+	if i := slices.IndexFunc(types, func(j ops.JobStats) bool { return j.Name == want.Job }); i >= 0 {
 		c.Consequence = []string{fmt.Sprintf("Now %s waiting and %s running.", number(types[i].Waiting), number(types[i].Running))}
 	} else if len(silent) == 0 {
 		return c, trouble{What: "Job type not found", Why: fmt.Sprintf("No node has the job type %.100q.", want.Job),
@@ -144,5 +142,5 @@ func (o *Observer) setPaused(ctx context.Context, d deed, who visitor) error {
 		return err
 	}
 	text := fmt.Sprintf("%s of job type %.200q by %s", strings.TrimSuffix(string(d.Do), "-jobs"), d.Job, who.name)
-	return o.logged(ctx, "jobs", text, func() error { return o.entities.SetPaused(ctx, nodes, d.Job, d.Do == pauseJobs) })
+	return o.logged(ctx, "jobs", text, func() error { return nodes.SetPaused(ctx, d.Job, d.Do == pauseJobs) })
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -30,11 +30,11 @@ type toldAlarms struct {
 const keepAlarms = time.Minute
 
 // complete notes the alarms of an answer of all nodes, and adds the last ones of those that were silent.
-func (l *lastAlarms) complete(e *introspect.Events, now time.Time) {
+func (l *lastAlarms) complete(e *ops.Events, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	maps.DeleteFunc(l.of, func(node banyan.Atom, told toldAlarms) bool {
-		silent := slices.ContainsFunc(e.Silent, func(f introspect.Failure) bool { return f.Node == node })
+		silent := slices.ContainsFunc(e.Silent, func(f ops.Failure) bool { return f.Node == node })
 		return !silent || now.Sub(told.at) > keepAlarms
 	})
 	var old []sysmon.Alarm

@@ -4,15 +4,15 @@ package observer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // latencyPage shows the recent latencies of all nodes together, or of one.
@@ -42,14 +42,14 @@ func loadLatency(ctx context.Context, o *Observer, q url.Values, _ visitor) (any
 	var plainErr error
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	wg.Go(func() { plain, plainErr = friend.Of[introspect.View]().CallLatencies(ctx, o.view) })
-	if o.showsPagesOf(placeFeature) {
-		reports, silent, err := o.entities.Latencies(ctx, o.via())
-		if err != nil {
+	wg.Go(func() { plain, plainErr = o.view.CallLatencies(ctx) })
+	if o.shows(ops.PlaceFeature) {
+		reports, err := o.place().Latencies(ctx, true)
+		if err != nil && !errors.Is(err, ops.ErrNotStarted) {
 			return nil, err
 		}
-		rows := v.add(reports)
-		v.Missing = silent
+		rows := v.add(reports.Nodes)
+		v.Missing = reports.Silent
 		v.Sections = []latencySection{
 			{"HTTP requests", "Until the handler returns. Streams are excluded.", "Route", rows[latency.HTTP]},
 			{"Calls", "As the caller sees them: with queueing, the commit and retries.", "Kind and message", rows[latency.Call]},

@@ -10,40 +10,32 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
 	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 // overview is the first page: is all well, and if not, what is wrong.
 type overview struct {
-	Nodes                      []introspect.Node
+	Nodes                      []ops.Node
 	History                    map[banyan.Atom][]float64
 	Alarms                     []sysmon.Alarm
 	Events                     []sysmon.Event
 	Unwatched                  []banyan.Atom
-	Queues, Busiest, Restarted []introspect.Process
-	Silent, Splits             int
-
-	database    introspect.Database
-	databaseErr error
-}
-
-// Verdict is for the template.
-func (v overview) Verdict() verdict {
-	return health{len(v.Alarms), v.Nodes, v.Splits, v.database, v.databaseErr}.verdict()
+	Queues, Busiest, Restarted []ops.Process
+	judged
 }
 
 // Partial reports whether a node that has not left has sent no data.
 func (v overview) Partial() bool {
-	return slices.ContainsFunc(v.Nodes, func(n introspect.Node) bool { return n.Silent != "" && n.State != "left" })
+	return slices.ContainsFunc(v.Nodes, func(n ops.Node) bool { return n.Silent != "" && !n.Stopped() })
 }
 
 // firstRows is how many processes the overview shows of each list.
@@ -64,18 +56,18 @@ func (v overview) FirstAlarms() (list []sysmon.Alarm) {
 
 // Measured reports whether there are rates yet.
 func (v overview) Measured() bool {
-	return slices.ContainsFunc(v.Nodes, func(n introspect.Node) bool { return n.In >= 0 })
+	return slices.ContainsFunc(v.Nodes, func(n ops.Node) bool { return n.In >= 0 })
 }
 
 func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
 	var v overview
-	var err, err2 error
-	var events introspect.Events
+	var err2 error
+	var events ops.Events
 	var wg sync.WaitGroup
-	wg.Go(func() { v.Nodes, err = o.view.Nodes(ctx) })
 	wg.Go(func() { events, err2 = o.view.Events(ctx, "", 12) })
-	v.database, v.databaseErr = o.replicas(ctx)
+	health, err := o.view.Health(ctx)
 	wg.Wait()
+	v.Nodes, v.Verdict = health.Nodes, health.Verdict()
 	err = cmp.Or(err, err2)
 	if err != nil {
 		return nil, err
@@ -84,17 +76,13 @@ func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (an
 	v.Alarms, v.Events, v.Unwatched = events.Alarms, events.Rows, events.Unwatched
 	v.History = o.history.add(v.Nodes, time.Now())
 	for _, n := range v.Nodes {
-		if n.Missing() {
-			v.Silent++
-		}
 		v.Queues = append(v.Queues, n.Queues...)
 		v.Busiest = append(v.Busiest, n.Busiest...)
 		v.Restarted = append(v.Restarted, n.Restarted...)
 	}
-	v.Splits = len(splits(v.Nodes))
-	coldsort.Sort(v.Queues, func(a, b introspect.Process) int { return cmp.Compare(b.Queue, a.Queue) })
-	coldsort.Sort(v.Busiest, func(a, b introspect.Process) int { return cmp.Compare(b.In, a.In) })
-	coldsort.Sort(v.Restarted, func(a, b introspect.Process) int { return cmp.Compare(b.Restarts, a.Restarts) })
+	coldsort.Sort(v.Queues, func(a, b ops.Process) int { return cmp.Compare(b.Queue, a.Queue) })
+	coldsort.Sort(v.Busiest, func(a, b ops.Process) int { return cmp.Compare(b.In, a.In) })
+	coldsort.Sort(v.Restarted, func(a, b ops.Process) int { return cmp.Compare(b.Restarts, a.Restarts) })
 	v.Queues, v.Busiest, v.Restarted = v.Queues[:min(firstRows, len(v.Queues))], v.Busiest[:min(firstRows, len(v.Busiest))], v.Restarted[:min(firstRows, len(v.Restarted))]
 	return v, nil
 }
@@ -108,7 +96,7 @@ type history struct {
 
 const maxHistory = 60
 
-func (h *history) add(nodes []introspect.Node, now time.Time) map[banyan.Atom][]float64 {
+func (h *history) add(nodes []ops.Node, now time.Time) map[banyan.Atom][]float64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	old := h.list
@@ -136,13 +124,13 @@ func loadNode(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	for _, n := range nodes {
 		if n.Name == name {
 			v := struct {
-				introspect.Node
+				ops.Node
 				Unsafe []string
 				Asked  bool
 			}{Node: n}
-			if o.storageHas(databaseFeature) && n.Silent == "" {
-				v.Unsafe, err = o.opts.Storage.Unsafe(ctx, name)
-				v.Unsafe, v.Asked = append(introspect.Absent(nodes, name), v.Unsafe...), err == nil
+			if o.features().has(ops.DatabaseFeature) && n.Silent == "" {
+				v.Unsafe, err = ops.DBAt(name).Unsafe(ctx)
+				v.Unsafe, v.Asked = append(ops.Absent(nodes, name), v.Unsafe...), err == nil
 			}
 			return v, nil
 		}
@@ -175,13 +163,13 @@ type nodeTree struct {
 }
 
 type branch struct {
-	introspect.Branch
+	ops.Branch
 	Below []*branch
 	node  banyan.Atom // of its supervisor
 }
 
 // nest makes a tree of branches that say how deep they are.
-func nest(node banyan.Atom, list []introspect.Branch) []*branch {
+func nest(node banyan.Atom, list []ops.Branch) []*branch {
 	top := &branch{}
 	path := []*branch{top}
 	for _, b := range list {
@@ -195,17 +183,17 @@ func nest(node banyan.Atom, list []introspect.Branch) []*branch {
 }
 
 type processesPage struct {
-	introspect.Processes
-	Query introspect.ProcessQuery
+	ops.Processes
+	Query ops.ProcessQuery
 	Nodes []banyan.Atom
 	// Until is the end of the window that the rows are of; zero while the first one runs, and without any.
 	Until time.Time
 }
 
 func loadProcesses(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
-	v := processesPage{Query: introspect.ProcessQuery{Node: banyan.Atom(q.Get("node")), Sort: introspect.Order(q.Get("sort")), Filter: q.Get("q"), System: q.Get("system") != "", Most: 100}}
-	if !slices.Contains(introspect.Orders, v.Query.Sort) {
-		v.Query.Sort = introspect.ByQueue
+	v := processesPage{Query: ops.ProcessQuery{Node: banyan.Atom(q.Get("node")), Sort: ops.Order(q.Get("sort")), Filter: strings.TrimSpace(q.Get("q")), System: q.Get("system") != "", Most: 100}}
+	if !slices.Contains(ops.Orders, v.Query.Sort) {
+		v.Query.Sort = ops.ByQueue
 	}
 	var err error
 	v.Query.Window, err = parseWindow(q.Get("window"))
@@ -234,7 +222,7 @@ const notRunning = "not running"
 
 // processPage shows the process of an address, or the one that has replaced it.
 type processPage struct {
-	introspect.Detail
+	ops.Detail
 	replaced banyan.PID
 }
 
@@ -244,22 +232,22 @@ func (v processPage) Replaced() banyan.PID { return v.replaced }
 // loadProcess takes a pid or a node. With a name, the page follows that name on the node.
 func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	name := q.Get("as")
-	pid, err := introspect.ParsePID(q.Get("pid"))
+	pid, err := ops.ParsePID(q.Get("pid"))
 	asked := pid
 	if !q.Has("pid") && q.Get("node") != "" && name != "" {
 		pid, asked = banyan.PID{Node: banyan.Atom(q.Get("node"))}, banyan.PID{}
 	} else if err != nil {
 		return nil, trouble{What: "Invalid pid", Why: err.Error(), Link: "processes", Text: "See all processes"}
 	}
-	aspects := introspect.WithCheapStack
+	aspects := ops.WithCheapStack
 	if who.role >= Inspector {
-		aspects |= introspect.WithState
+		aspects |= ops.WithState
 		if q.Has("stack") {
-			aspects |= introspect.WithStack
+			aspects |= ops.WithStack
 		}
 	}
-	d, err := friend.Of[introspect.View]().ProcessNamed(ctx, o.view, pid, name, aspects)
-	if errors.Is(err, introspect.ErrNoProcess) {
+	d, err := o.view.ProcessNamed(ctx, pid, name, aspects)
+	if errors.Is(err, ops.ErrNoProcess) {
 		return nil, exited(asked, pid.Node, name)
 	}
 	v := processPage{Detail: d}
@@ -284,93 +272,27 @@ func exited(pid banyan.PID, node banyan.Atom, name string) trouble {
 	return t
 }
 
-// groupTrouble is what is wrong with one or more groups.
-type groupTrouble struct {
-	Text   string
-	Groups []uint64
-}
-
-// Troubles has each trouble once: a node that is away gives many groups the same one.
-func (v databasePage) Troubles() (list []groupTrouble) {
-	for _, g := range v.Troubled {
-		i := slices.IndexFunc(list, func(t groupTrouble) bool { return t.Text == g.Trouble() })
-		if i < 0 {
-			i, list = len(list), append(list, groupTrouble{Text: g.Trouble()})
-		}
-		list[i].Groups = append(list[i].Groups, g.Number)
-	}
-	return list
-}
-
-// Away are the nodes that have replicas and are not heard.
-func (v databasePage) Away() (list []banyan.Atom) {
-	for _, n := range v.Nodes {
-		if n.Stores > 0 && (n.State != "up" || n.Silent > every) {
-			list = append(list, n.Name)
-		}
-	}
-	return list
-}
-
-type databasePage struct {
-	introspect.Database
-	Troubled []introspect.DatabaseGroup
-	Thin     int // tables that have fewer copies than they should
-	None     bool
-	NoRows   bool // rows cannot be shown, because there is no Storage
-}
-
-func (o *Observer) database(ctx context.Context) (introspect.Database, error) {
-	node := o.nodeWith(databaseFeature)
-	if o.opts.Storage != nil {
-		return o.opts.Storage.Database(ctx, node)
-	}
-	return friend.Of[introspect.View]().Database(ctx, o.node, node)
-}
-
-func loadDatabase(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
-	d, err := o.database(ctx)
-	if errors.Is(err, banyan.ErrNoProcess) {
-		return databasePage{None: true}, nil
-	}
-	v := databasePage{Database: d, NoRows: o.opts.Storage == nil}
-	for _, g := range d.Groups {
-		if g.Trouble() != "" {
-			v.Troubled = append(v.Troubled, g)
-		}
-	}
-	for _, t := range d.Tables {
-		if t.Copies < everywhere && t.Present < t.Copies {
-			v.Thin++
-		}
-	}
-	return v, err
-}
-
-// everywhere is the number of copies of a table that each node has.
-const everywhere = 255
-
 type groupsPage struct {
-	introspect.Groups
-	Pools      introspect.Pools
-	Routers    introspect.Routers
+	ops.Groups
+	Pools      ops.Pools
+	Routers    ops.Routers
 	Placements []placement
-	Entities   []introspect.EntityKind
+	Entities   []ops.EntityFigures
 	Placed     bool     // there may be some
 	Unknown    []string // what is missing, and why
 }
 
 // placement is a placed process, or all copies of one.
 type placement struct {
-	introspect.Placement
-	Copies []introspect.Share
+	ops.Placement
+	Copies []ops.Share
 }
 
 // manyCopies is how many copies of a child have a row each: entities have 256 shards.
 const manyCopies = 10
 
 // folded puts the copies of a child into one row if they are many.
-func folded(list []introspect.Placement) (short []placement) {
+func folded(list []ops.Placement) (short []placement) {
 	copies, on := map[string]int{}, map[string]map[banyan.Atom]int{}
 	for _, p := range list {
 		c, _, _ := childname.Split(p.Name)
@@ -389,9 +311,9 @@ func folded(list []introspect.Placement) (short []placement) {
 		if on[c] == nil { // its row is there
 			continue
 		}
-		row := placement{Placement: introspect.Placement{Name: c}}
+		row := placement{Placement: ops.Placement{Name: c}}
 		for _, node := range slices.Sorted(maps.Keys(on[c])) {
-			row.Copies = append(row.Copies, introspect.Share{Node: node, N: on[c][node]})
+			row.Copies = append(row.Copies, ops.Share{Node: node, N: on[c][node]})
 		}
 		short, on[c] = append(short, row), nil
 	}
@@ -402,9 +324,9 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 	var v groupsPage
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	part := func(what string, load func() ([]introspect.Failure, error)) { // the others are worth more than its error
+	part := func(what string, load func() ([]ops.Failure, error)) { // the others are worth more than its error
 		wg.Go(func() {
-			var silent []introspect.Failure
+			var silent []ops.Failure
 			var err error
 			if p := guard.Call(func() { silent, err = load() }); p != nil {
 				err = errors.New("panic: " + p.Value)
@@ -419,25 +341,24 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 			}
 		})
 	}
-	part("Pools", func() (_ []introspect.Failure, err error) {
+	part("Pools", func() (_ []ops.Failure, err error) {
 		v.Pools, err = o.view.Pools(ctx, "")
 		return v.Pools.Silent, err
 	})
-	part("Routers", func() (_ []introspect.Failure, err error) {
+	part("Routers", func() (_ []ops.Failure, err error) {
 		v.Routers, err = o.view.Routers(ctx, "")
 		return v.Routers.Silent, err
 	})
-	if o.storageHas(placeFeature) {
-		part("Placed processes", func() ([]introspect.Failure, error) {
-			list, err := o.opts.Storage.Placements(ctx, o.nodeWith(placeFeature))
+	if o.shows(ops.PlaceFeature) {
+		part("Placed processes", func() ([]ops.Failure, error) {
+			list, err := o.place().Placements(ctx)
 			v.Placements, v.Placed = folded(list), err == nil
-			return nil, err
+			return nil, unlessNotStarted(err)
 		})
-	}
-	if s, ok := o.opts.Storage.(introspect.EntityStorage); ok {
-		part("Entities", func() (_ []introspect.Failure, err error) {
-			v.Entities, _, err = s.AllEntities(ctx, o.nodeWith(placeFeature), 0) // the pools name the nodes that are silent
-			return nil, err
+		part("Entities", func() ([]ops.Failure, error) {
+			report, err := o.place().AllEntities(ctx, 0) // the pools name the nodes that are silent
+			v.Entities = report.List
+			return nil, unlessNotStarted(err)
 		})
 	}
 	var err error
@@ -446,6 +367,13 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 	slices.Sort(v.Unknown)
 	v.Unknown = slices.Compact(v.Unknown)
 	return v, err
+}
+
+func unlessNotStarted(err error) error {
+	if errors.Is(err, ops.ErrNotStarted) {
+		return nil
+	}
+	return err
 }
 
 func loadEvents(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {

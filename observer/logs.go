@@ -12,15 +12,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 const recordsPerPage = 200
 
 // logsPage is what nodes have logged, the newest first.
 type logsPage struct {
-	introspect.Logs
+	ops.Logs
 	node          banyan.Atom
 	level, search string
 	names         []banyan.Atom
@@ -66,7 +65,7 @@ func loadLogs(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 		v.before = time.Unix(0, nanos)
 	}
 	var err error
-	v.Logs, err = friend.Of[introspect.View]().SearchLogs(ctx, o.view, v.node, level, v.search, v.before)
+	v.Logs, err = o.view.SearchLogs(ctx, v.node, level, v.search, v.before)
 	slices.Reverse(v.Rows)
 	shown := min(recordsPerPage, len(v.Rows))
 	for shown < len(v.Rows) && v.Rows[shown].At.Equal(v.Rows[shown-1].At) { // the next page begins before that time

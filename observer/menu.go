@@ -58,13 +58,13 @@ func (o *Observer) menuOf(all []page, role Role) (menu []menuGroup) {
 func (o *Observer) hasSourceFor(path string) bool {
 	switch path {
 	case "database":
-		return o.showsDatabase()
+		return o.shows(ops.DatabaseFeature)
 	case "entities", jobsPath:
-		return o.showsPagesOf(placeFeature)
+		return o.shows(ops.PlaceFeature)
 	case "rosters":
 		return o.features().has(ops.RosterFeature)
 	case runsPath:
-		return o.showsPagesOf(workflowFeature)
+		return o.shows(ops.WorkflowFeature)
 	}
 	return true
 }

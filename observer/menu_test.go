@@ -11,7 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func TestMenuGroups(t *testing.T) {
@@ -21,14 +21,13 @@ func TestMenuGroups(t *testing.T) {
 		"Overview Alarms " + runtime + " Cluster Network Load Latency":      {},
 		"Overview Alarms Logs " + runtime + " Cluster Network Load Latency": {Local: Inspector},
 		"Overview Own Alarms Logs Service Entities Jobs Workflows " + runtime + " Cluster Network Load Latency Database": {
-			Local:   Inspector,
-			Storage: largeStorage{Provider: entityview.Provide(largeSource{})},
-			Sheets:  []Sheet{{Path: "own", Title: "Own", Show: show}, {Path: "untitled", Show: show}},
+			Local:  Inspector,
+			Sheets: []Sheet{{Path: "own", Title: "Own", Show: show}, {Path: "untitled", Show: show}},
 		},
 	} {
 		n := banyantest.Node(t)
-		if options.Storage != nil {
-			for _, name := range []feature{databaseFeature, placeFeature, workflowFeature} {
+		if options.Sheets != nil {
+			for _, name := range []ops.Feature{ops.DatabaseFeature, ops.PlaceFeature, ops.WorkflowFeature} {
 				if _, err := banyan.SpawnState(n, &secretive{}, banyan.Name(name)); err != nil {
 					t.Fatal(err)
 				}

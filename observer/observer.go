@@ -16,9 +16,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/internal/observerlink"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // Options configures an [Observer]. With the zero value, only a request with the observer's random secret has access,
@@ -31,9 +30,6 @@ type Options struct {
 	Prefix string
 	// Through lists the nodes to query. The first that responds is used. The default is the local node.
 	Through []banyan.Atom
-	// Storage shows the rows of database tables, placed processes, entities, jobs and workflows: see package
-	// introspect/storage. The status and the list of tables of a database are shown without it.
-	Storage introspect.Storage
 	// Local is the role that [Observer.Secret] gives, when neither Users nor Authenticate is set. The default is
 	// [Viewer].
 	Local Role
@@ -75,8 +71,7 @@ type Observer struct {
 	acting   atomic.Int32 // actions that have not returned
 	profiles profiles
 	rankings rankings
-	view     introspect.View
-	entities entityview.Source // nil unless the Storage provides one
+	view     ops.View
 
 	featureCache featureCache
 	submissions  submissions
@@ -104,13 +99,12 @@ func newObserver(node *banyan.Node, o Options, r remedies) *Observer {
 	if o.Title == "" {
 		o.Title = string(node.Name())
 	}
-	v := &Observer{node: node, opts: o, remedies: r, view: introspect.Through(o.Through...), mux: http.NewServeMux()}
+	v := &Observer{node: node, opts: o, remedies: r, view: ops.Through(o.Through...), mux: http.NewServeMux()}
 	v.users = o.Users
 	if len(o.Users) == 0 && o.Authenticate == nil {
 		v.secret = rand.Text()
 		v.users = []User{{Name: "the holder of the link", Secret: v.secret, Role: max(o.Local, Viewer)}}
 	}
-	v.entities = entityview.Of(o.Storage)
 	v.routes()
 	return v
 }

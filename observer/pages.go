@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 //go:embed files
@@ -200,7 +200,7 @@ func (o *Observer) show(p page) func(http.ResponseWriter, *http.Request, visitor
 			w.WriteHeader(code)
 			_, _ = io.WriteString(w, string(body)) // who looks may have gone
 		default:
-			body, title, code := o.body(introspect.AtOnce(r.Context()), p, q, v)
+			body, title, code := o.body(ops.AtOnce(r.Context()), p, q, v)
 			o.write(w, code, frame{Title: title, Menu: o.menuOf(o.served, v.role), Path: p.path, Who: v, Live: p.pause(q), Body: body})
 		}
 	}
@@ -265,7 +265,8 @@ func (o *Observer) load(ctx context.Context, p page, q url.Values, v visitor, re
 		if err := o.checkNodes(ctx, q.Get); err != nil {
 			return render(nil, err)
 		}
-		return render(p.load(ctx, o, q, v))
+		data, err := p.load(ctx, o, q, v)
+		return render(data, o.explainSilence(ctx, err, q.Get))
 	})
 }
 
@@ -297,7 +298,10 @@ type input struct {
 }
 
 // trouble is a page that cannot be shown.
-type trouble struct{ What, Why, Link, Text string }
+type trouble struct {
+	What, Why, Link, Text string
+	Others                []banyan.Atom // nodes for which the same page can be shown
+}
 
 // Error lets a page give it.
 func (t trouble) Error() string { return t.What + ": " + t.Why }
@@ -305,11 +309,11 @@ func (t trouble) Error() string { return t.What + ": " + t.Why }
 // troubleOf is what a page says of an error, and its status.
 func troubleOf(err error) (t trouble, code int) {
 	switch {
-	case errors.Is(err, introspect.ErrNoProcess):
+	case errors.Is(err, ops.ErrNoProcess):
 		return trouble{What: "This process has exited", Why: "Its supervisor may have restarted it: search for its name in the process list."}, http.StatusNotFound
 	case errors.As(err, &t) && t.What == placeRowsDenied:
 		return t, http.StatusForbidden
-	case errors.As(err, &t) && t.What == runsNotReady:
+	case errors.As(err, &t) && (t.What == runsNotReady || t.What == nodeIsDown):
 		return t, http.StatusServiceUnavailable
 	case errors.As(err, &t):
 		return t, http.StatusNotFound
@@ -321,8 +325,8 @@ func reason(err error) string {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, banyan.ErrTimeout):
 		return "The request timed out. The node may be busy or unreachable."
-	case errors.Is(err, introspect.ErrCannotTell):
-		return "The node does not import package introspect, or runs another version."
+	case errors.Is(err, ops.ErrCannotTell):
+		return "The node runs another version, or was started without boot, service or cluster.Start."
 	case errors.Is(err, banyan.ErrNotUnderstood):
 		return "A node runs another version: " + err.Error()
 	}
@@ -335,7 +339,7 @@ func (o *Observer) json(w http.ResponseWriter, r *http.Request, p page, v visito
 			_, code := troubleOf(err)
 			return jsonError(code, reason(err))
 		}
-		b, err := introspect.JSON(data)
+		b, err := ops.JSON(data)
 		if err != nil {
 			return jsonError(http.StatusInternalServerError, err.Error())
 		}
@@ -350,7 +354,7 @@ func (o *Observer) json(w http.ResponseWriter, r *http.Request, p page, v visito
 }
 
 func jsonError(code int, why string) made {
-	b, _ := introspect.JSON(struct{ Error string }{why}) // it is made of text
+	b, _ := ops.JSON(struct{ Error string }{why}) // it is made of text
 	return made{body: template.HTML(b), code: code}
 }
 

@@ -18,7 +18,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -92,7 +91,7 @@ func (w wrapped) Secret() string { return w.o.Secret() }
 func TestProgramsOwnParts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
-		o := New(banyantest.Node(t), Options{Storage: struct{ introspect.Storage }{}, Sheets: []Sheet{
+		o := New(banyantest.Node(t), Options{Sheets: []Sheet{
 			{Path: "panics", Show: func(context.Context) (template.HTML, error) { panic("no paper") }},
 			{Path: "hangs", Show: func(context.Context) (template.HTML, error) { calls.Add(1); <-t.Context().Done(); return "", nil }},
 		}})
@@ -100,7 +99,6 @@ func TestProgramsOwnParts(t *testing.T) {
 		says(t, h, "/panics", 500, "no paper")
 		says(t, h, "/hangs", 504, "has not returned")
 		says(t, h, "/hangs", 504, "has not returned")
-		says(t, h, "/groups", 200, "Placed processes are unavailable")
 		says(t, h, "/?live=1", 200, "The cluster is healthy")
 		says(t, h, "/node?name=x&format=json", 404, "Node not found")
 		if calls.Load() != 1 {
@@ -133,6 +131,6 @@ func TestNodesOnPages(t *testing.T) {
 		<-time.After(3 * time.Second)
 		says(t, h, "/processes", 200, `<option value="`+b)
 		says(t, h, "/map", 200, ">shop@shop-1</th>")
-		says(t, h, "/map", 200, "Some connections are degraded")
+		says(t, h, "/map", 200, "<strong>link comes and goes</strong>")
 	})
 }

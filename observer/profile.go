@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // profiles are the last ones of nodes: all who look see the same.
@@ -21,7 +21,7 @@ type profiles struct {
 
 // profiled is a profile that was taken, or is being taken.
 type profiled struct {
-	introspect.Profile
+	ops.Profile
 	Running bool
 	Failed  string
 	began   time.Time
@@ -71,7 +71,7 @@ func (o *Observer) profile(w http.ResponseWriter, r *http.Request, _ visitor) {
 		go func() { // ends with its context
 			ctx, cancel := context.WithTimeout(o.node.Context(context.Background()), profileTime+patience)
 			defer cancel()
-			var p introspect.Profile
+			var p ops.Profile
 			err := o.checkNodes(ctx, url.Values{"node": {string(node)}}.Get)
 			if err == nil {
 				p, err = o.view.Profile(ctx, node, profileTime)
@@ -98,7 +98,7 @@ func (s *profiles) begin(node banyan.Atom) bool {
 	return true
 }
 
-func (s *profiles) end(node banyan.Atom, p introspect.Profile, err error) {
+func (s *profiles) end(node banyan.Atom, p ops.Profile, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	v := &profiled{Profile: p}

@@ -9,20 +9,20 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // rankings list processes over a window, which is longer than a page may take. A page shows the last ranking that has
 // ended, and begins the next one. So they follow each other while somebody looks, and all who look share them.
 type rankings struct {
 	mu      sync.Mutex
-	list    map[introspect.ProcessQuery]*ranking
+	list    map[ops.ProcessQuery]*ranking
 	running int
 }
 
 // ranking is the last answer to one query.
 type ranking struct {
-	processes introspect.Processes
+	processes ops.Processes
 	err       error
 	ended     time.Time // zero: none has yet
 	running   bool
@@ -40,7 +40,7 @@ func parseWindow(text string) (time.Duration, error) {
 		return 0, nil
 	}
 	d, err := time.ParseDuration(text)
-	if err != nil || d < time.Second || d > introspect.MaxWindow {
+	if err != nil || d < time.Second || d > ops.MaxWindow {
 		return 0, trouble{What: "Invalid measurement window", Link: "processes", Text: "See all processes",
 			Why: fmt.Sprintf("%q must be a duration from 1s to 1m, such as 30s.", text)}
 	}
@@ -48,10 +48,10 @@ func parseWindow(text string) (time.Duration, error) {
 }
 
 // last gives the last ranking of a query, and has measure take the next one unless that runs.
-func (s *rankings) last(q introspect.ProcessQuery, measure func() (introspect.Processes, error)) (ranking, error) {
+func (s *rankings) last(q ops.ProcessQuery, measure func() (ops.Processes, error)) (ranking, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.list, func(_ introspect.ProcessQuery, w *ranking) bool {
+	maps.DeleteFunc(s.list, func(_ ops.ProcessQuery, w *ranking) bool {
 		return !w.running && time.Since(w.ended) > keepRanking
 	})
 	w := s.list[q]
@@ -61,7 +61,7 @@ func (s *rankings) last(q introspect.ProcessQuery, measure func() (introspect.Pr
 				Text: "See the current processes", Why: "This measurement starts when another one finishes."}
 		}
 		if s.list == nil {
-			s.list = map[introspect.ProcessQuery]*ranking{}
+			s.list = map[ops.ProcessQuery]*ranking{}
 		}
 		w = &ranking{}
 		s.list[q] = w
@@ -81,8 +81,8 @@ func (s *rankings) last(q introspect.ProcessQuery, measure func() (introspect.Pr
 }
 
 // lastRanking gives the last ranking of a query.
-func (o *Observer) lastRanking(q introspect.ProcessQuery) (ranking, error) {
-	return o.rankings.last(q, func() (introspect.Processes, error) {
+func (o *Observer) lastRanking(q ops.ProcessQuery) (ranking, error) {
+	return o.rankings.last(q, func() (ops.Processes, error) {
 		ctx, cancel := context.WithTimeout(o.node.Context(context.Background()), q.Window+patience)
 		defer cancel()
 		return o.view.Processes(ctx, q)

@@ -8,27 +8,25 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/introspect"
 )
 
 const keysPerRosterPage = 100
 
 type rostersPage struct {
 	Rosters []ops.Roster
-	Silent  []introspect.Failure
+	Silent  []ops.Failure
 }
 
 func loadRosters(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) { //lint:any the data of a template
-	list, silent, err := friend.Of[introspect.View]().Rosters(ctx, o.view)
+	list, silent, err := o.view.Rosters(ctx)
 	return rostersPage{list, silent}, err
 }
 
 type rosterPage struct {
 	ops.RosterKeys
 	Query  ops.KeyQuery
-	Silent []introspect.Failure
+	Silent []ops.Failure
 }
 
 // First returns the address of the first page.
@@ -47,8 +45,8 @@ func loadRoster(ctx context.Context, o *Observer, q url.Values, _ visitor) (any,
 		Roster: q.Get("name"), Search: strings.TrimSpace(q.Get("q")),
 		AfterStatus: ops.KeyStatus(q.Get("status")), After: q.Get("after"), Limit: keysPerRosterPage,
 	}
-	keys, silent, err := friend.Of[introspect.View]().RosterKeys(ctx, o.view, query)
-	if errors.Is(err, introspect.ErrNoProcess) {
+	keys, silent, err := o.view.RosterKeys(ctx, query)
+	if errors.Is(err, ops.ErrNoProcess) {
 		return nil, trouble{What: "Roster not found", Why: "No node that answers runs it.", Link: "rosters", Text: "See all rosters"}
 	}
 	return rosterPage{keys, query, silent}, err

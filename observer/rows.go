@@ -3,79 +3,81 @@
 package observer
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
-	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func loadTables(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
 	list, err := o.view.Tables(ctx, banyan.Atom(q.Get("node")))
 	return struct {
-		introspect.Tables
+		ops.Tables
 		Database bool // its tables have a page of their own
-	}{list, o.showsDatabase()}, err
+	}{list, o.shows(ops.DatabaseFeature)}, err
 }
 
-// tableRows is a page of a table inside a node.
-type tableRows struct {
-	Node, Name banyan.Atom
-	Ordered    bool
-	From       string
-	Rows       []ets.RowText
-	More       bool
-	Next       string // the key of the next page, of an ordered table
+// rowsPage is a page of a table of the database, or of an ets table.
+type rowsPage struct {
+	Table        string
+	Node         banyan.Atom `shown:",omitzero"` // of an ets table
+	From, Search string
+	ops.RowPage
+
+	address url.Values // of the first page
 }
 
-const (
-	maxRows  = 100
-	rowBytes = 500
-)
+// rowQueryOf reads a search and a cursor from an address.
+func rowQueryOf(table string, q url.Values) ops.RowQuery {
+	query := ops.RowQuery{Table: table, From: strings.TrimSpace(q.Get("from")), Search: strings.TrimSpace(q.Get("q"))}
+	query.Backward = q.Get("before") != ""
+	query.Cursor, _ = base64.RawURLEncoding.DecodeString(cmp.Or(q.Get("before"), q.Get("at"))) // else the first page
+	return query
+}
+
+func newRowsPage(query ops.RowQuery, q url.Values) rowsPage {
+	address := maps.Clone(q)
+	for _, name := range []string{"at", "before", "format", "live"} {
+		address.Del(name)
+	}
+	return rowsPage{Table: query.Table, From: query.From, Search: query.Search, address: address}
+}
+
+// FirstPage, PreviousPage and NextPage return the queries of those pages, or "".
+func (v rowsPage) FirstPage() string    { return v.pageAt("at", nil, len(v.Previous) > 0) }
+func (v rowsPage) PreviousPage() string { return v.pageAt("before", v.Previous, len(v.Previous) > 0) }
+func (v rowsPage) NextPage() string     { return v.pageAt("at", v.Next, len(v.Next) > 0) }
+
+func (v rowsPage) pageAt(name string, cursor []byte, exists bool) string {
+	if !exists {
+		return ""
+	}
+	q := maps.Clone(v.address)
+	q.Set(name, base64.RawURLEncoding.EncodeToString(cursor))
+	return "?" + q.Encode()
+}
 
 func loadTable(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
-	v := tableRows{Node: banyan.Atom(q.Get("node")), Name: banyan.Atom(q.Get("name")), From: q.Get("from")}
-	i, err := ets.Inspect(ctx, v.Node)
-	if err != nil {
-		return nil, err
-	}
-	defer i.Close(ctx)
-	all, err := i.Tables(ctx)
-	if err != nil {
-		return nil, err
-	}
-	v.Ordered = slices.ContainsFunc(all, func(t ets.Stats) bool { return t.Name == v.Name && t.Kind == "ordered_set" })
-	err = i.Rows(ctx, v.Name, ets.Window{From: v.From, Bytes: rowBytes}, func(r ets.RowText) bool {
-		if len(v.Rows) >= maxRows {
-			v.More = true
-			if v.Ordered && len(r.Key) < rowBytes { // a longer one may be cut
-				v.Next = r.Key
-			}
-			return false
-		}
-		v.Rows = append(v.Rows, r)
-		return true
-	})
+	query := rowQueryOf(q.Get("name"), q)
+	v := newRowsPage(query, q)
+	v.Node = cmp.Or(banyan.Atom(q.Get("node")), o.view.Via(), o.node.Name())
+	var err error
+	v.RowPage, err = o.view.TableRows(ctx, v.Node, query)
 	switch {
 	case errors.Is(err, ets.ErrNoTable):
-		err = trouble{What: "Table not found", Why: fmt.Sprintf("%s has no table %q: its owner may have exited.", v.Node, v.Name), Link: "tables", Text: "See all tables"}
+		err = trouble{What: "Table not found", Why: fmt.Sprintf("%s has no table %q: its owner may have exited.", v.Node, v.Table), Link: "tables", Text: "See all tables"}
 	case errors.Is(err, ets.ErrAccess):
 		err = trouble{What: "This table is private", Why: "Only its owner can read it. Inspect the owner's state instead.", Link: "tables", Text: "See all tables"}
-	case errors.Is(err, ets.ErrBounds):
-		err = trouble{What: "Invalid key for this table", Why: err.Error(), Link: "tables", Text: "See all tables"}
 	}
 	return v, err
-}
-
-// databaseRows is a page of a table of the database.
-type databaseRows struct {
-	Table, From, Next string
-	Rows              []introspect.Row
 }
 
 // placeTables begins the names of the tables in which package place stores states, reminders and the outbox.
@@ -84,29 +86,25 @@ const placeTables = "banyan_place"
 const placeRowsDenied = "These rows need the operator role"
 
 func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	v := databaseRows{Table: q.Get("table"), From: q.Get("from")}
-	if o.opts.Storage == nil {
-		return nil, trouble{What: "Rows are not available", Why: "To browse the rows of a database, " + setStorage}
-	}
+	query := rowQueryOf(q.Get("table"), q)
+	v := newRowsPage(query, q)
 	if who.role < Operator && strings.HasPrefix(v.Table, placeTables) {
 		return nil, trouble{What: placeRowsDenied, Link: "database", Text: "See all tables",
 			Why: "The tables of package place hold the stored state of entities. " + o.roleRemedy()}
 	}
 	var err error
-	v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.nodeWith(databaseFeature), v.Table, v.From, maxRows)
+	v.RowPage, err = o.database().Rows(ctx, query)
 	if err != nil {
 		return nil, trouble{What: "Cannot show these rows", Why: reason(err), Link: "database", Text: "See all tables"}
-	}
-	for i, r := range v.Rows {
-		v.Rows[i] = introspect.Row{Key: cut(r.Key), Value: cut(r.Value)}
 	}
 	return v, nil
 }
 
 // cut shortens a text that would fill the page.
 func cut(s string) string {
-	if r := []rune(s); len(r) > rowBytes {
-		return string(r[:rowBytes]) + "..."
+	const most = 500
+	if r := []rune(s); len(r) > most {
+		return string(r[:most]) + "..."
 	}
 	return s
 }

@@ -12,10 +12,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/banyan-go/banyan/internal/plaintext"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // functions are what templates call. Numbers that are not known, negative ones, are a dash.
@@ -24,7 +25,7 @@ var functions = template.FuncMap{
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
 	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due, "ms": latencyText,
-	"percentile": percentileText, "isname": isName,
+	"percentile": percentileText, "isname": isName, "plainjson": ops.PlainJSON, "absence": absence,
 	"runtone": runTone, "took": timeTaken, "preview": valuePreview,
 }
 
@@ -42,18 +43,7 @@ func beginning(text string) string {
 }
 
 // clean is users' text without characters that change how a page or a terminal shows other text.
-func clean(v any) string {
-	return strings.Map(func(r rune) rune {
-		switch r {
-		case '\n', '\t', '\u200c', '\u200d', '\u00ad': // Persian, Sinhala and emoji need the joiners
-			return r
-		}
-		if !unicode.IsControl(r) && !unicode.Is(unicode.Cf, r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, fmt.Sprint(v))
-}
+func clean(v any) string { return plaintext.Of(fmt.Sprint(v)) }
 
 const unknown = "-"
 
@@ -175,9 +165,9 @@ func plural(n any, one, more string) string {
 // tone is how a word looks. The word itself says it too.
 func tone(v any) string {
 	switch fmt.Sprint(v) {
-	case "up", "running", "link up", "cleared":
+	case "up", "running", "link up", "cleared", string(ops.Healthy):
 		return "good"
-	case "draining", "suspect", "joining", "suspended", "leaving", "link down", "waiting", "moving", "WARN":
+	case "draining", "suspect", "joining", "suspended", "leaving", "link down", "waiting", "moving", "WARN", string(ops.Degraded):
 		return "warn"
 	case "alarm", "crash", "stuck", "dead", "unreachable", "failing", notRunning, "ERROR":
 		return "bad"
@@ -185,9 +175,11 @@ func tone(v any) string {
 	return ""
 }
 
-func nodeState(n introspect.Node) string {
+func nodeState(n ops.Node) string {
 	switch {
-	case n.State == "left", n.State == "down":
+	case n.Stopped() && n.Missing():
+		return "stopped"
+	case n.Stopped():
 		return n.State
 	case n.Missing():
 		return "no answer"
@@ -199,11 +191,11 @@ func nodeState(n introspect.Node) string {
 	return cmp.Or(n.State, "up")
 }
 
-func nodeTone(n introspect.Node) string {
-	if s := nodeState(n); s != "no answer" {
-		return tone(s)
+func nodeTone(n ops.Node) string {
+	if n.Missing() {
+		return "bad"
 	}
-	return "bad"
+	return tone(nodeState(n))
 }
 
 // spark draws a small chart.
@@ -251,34 +243,34 @@ func dict(pairs ...any) (map[string]any, error) {
 }
 
 type choice struct {
-	Value introspect.Order
+	Value ops.Order
 	Text  string
 }
 
 func orders() []choice {
-	return []choice{{introspect.ByQueue, "longest queue"}, {introspect.ByGrowth, "fastest growing queue"}, {introspect.ByIn, "most received"}, {introspect.ByOut, "most sent"}, {introspect.ByRestarts, "most restarts"},
-		{introspect.ByBytes, "most queued bytes"}, {introspect.ByAge, "oldest"}, {introspect.ByNewest, "newest"}, {introspect.ByName, "name"}}
+	return []choice{{ops.ByQueue, "longest queue"}, {ops.ByGrowth, "fastest growing queue"}, {ops.ByIn, "most received"}, {ops.ByOut, "most sent"}, {ops.ByRestarts, "most restarts"},
+		{ops.ByBytes, "most queued bytes"}, {ops.ByAge, "oldest"}, {ops.ByNewest, "newest"}, {ops.ByName, "name"}}
 }
 
 // yes is what the button says that does something.
-func yes(do introspect.Action) string {
-	return map[introspect.Action]string{introspect.Exit: "Stop it", introspect.Kill: "Kill it", introspect.Suspend: "Suspend it", introspect.Resume: "Resume it",
-		introspect.Drain: "Take it out of service", introspect.Undrain: "Return it to service", move: "Move it",
+func yes(do ops.Action) string {
+	return map[ops.Action]string{ops.Exit: "Stop it", ops.Kill: "Kill it", ops.Suspend: "Suspend it", ops.Resume: "Resume it",
+		ops.Drain: "Take it out of service", ops.Undrain: "Return it to service", move: "Move it",
 		retry: "Retry it", discard: "Discard it", retryAll: "Retry them", discardAll: "Discard them",
 		pauseJobs: "Pause them", resumeJobs: "Resume them", retryRun: "Retry it", cancelRun: "Cancel the run"}[do]
 }
 
 type button struct {
-	Do         introspect.Action
+	Do         ops.Action
 	Text, Tone string
 }
 
 func actionsFor(status string) []button {
-	pause := button{introspect.Suspend, "Suspend", ""}
+	pause := button{ops.Suspend, "Suspend", ""}
 	if status == "suspended" {
-		pause = button{introspect.Resume, "Resume", ""}
+		pause = button{ops.Resume, "Resume", ""}
 	}
-	return []button{pause, {introspect.Exit, "End", "danger"}, {introspect.Kill, "Kill", "danger"}}
+	return []button{pause, {ops.Exit, "End", "danger"}, {ops.Kill, "Kill", "danger"}}
 }
 
 // run is a type of message that stands several times in a row.

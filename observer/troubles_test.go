@@ -18,7 +18,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/opsfake"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -83,20 +84,11 @@ func TestHungPageIsMadeAgain(t *testing.T) {
 	})
 }
 
-// slowStorage moves for longer than a page waits, and hangs when it is asked for the database.
-type slowStorage struct {
-	introspect.Storage
-	over chan struct{}
-}
+// slowPlace moves for longer than a page waits.
+type slowPlace struct{ opsfake.Place }
 
-func (slowStorage) Move(ctx context.Context, _ banyan.Atom, _ string, _ banyan.Atom) error {
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func (s slowStorage) Database(context.Context, banyan.Atom) (introspect.Database, error) {
-	<-s.over
-	return introspect.Database{}, nil
+func (*slowPlace) Move(self *banyan.Self, _ string, _ banyan.Atom) (bool, error) {
+	return opsfake.Hang[bool](self)
 }
 
 // A move that takes long may still happen: it is logged, and not said to be undone.
@@ -104,7 +96,8 @@ func TestSlowMoveIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, _ := node(t)
 		m := sysmon.Start(n)
-		h := New(n, Options{Local: Operator, Storage: slowStorage{}})
+		opsfake.Serve(t, n, ops.PlaceFeature, &slowPlace{})
+		h := New(n, Options{Local: Operator})
 		w := request(h, "POST", "/act", withLink, url.Values{"do": {"move"}, "placed": {"till"}, "node": {string(n.Name())}})
 		<-time.After(time.Second)
 		if !slices.ContainsFunc(m.Recent(10), func(e sysmon.Event) bool { return e.What == sysmon.Action }) {
@@ -123,7 +116,8 @@ func TestJSONAndFormsHaveATimeLimit(t *testing.T) {
 			n, _ := node(t)
 			over, done := make(chan struct{}), make(chan struct{})
 			defer close(over)
-			h := New(n, Options{Local: Operator, Storage: slowStorage{over: over}, Sheets: []Sheet{{Path: "own", Title: "Own",
+			opsfake.Serve(t, n, ops.DatabaseFeature, &opsfake.Database{Report: opsfake.Hang[ops.DatabaseStatus]})
+			h := New(n, Options{Local: Operator, Sheets: []Sheet{{Path: "own", Title: "Own",
 				Act: func(context.Context, func(string) string) (string, error) { <-over; return "", nil }}}})
 			go func() { defer close(done); request(h, c[0], c[1], withLink, nil) }()
 			select {
@@ -145,7 +139,7 @@ func TestJSONIsShared(t *testing.T) {
 			wg.Go(func() { request(h, "GET", "/map?format=json", withLink, nil) })
 			synctest.Wait()
 		}
-		if err := introspect.Through().Act(n.Context(t.Context()), pid, introspect.Resume, "a test"); err != nil {
+		if err := ops.Through().Act(n.Context(t.Context()), pid, ops.Resume, "a test"); err != nil {
 			t.Error(err)
 		}
 		wg.Wait()
@@ -177,19 +171,19 @@ func TestBarePrefix(t *testing.T) {
 
 // A node tells of 100 links. Those beyond are not missing.
 func TestNoSplitsBeyondTheListedLinks(t *testing.T) {
-	nodes := make([]introspect.Node, 102)
+	nodes := make([]ops.Node, 102)
 	name := func(i int) banyan.Atom { return banyan.Atom(fmt.Sprintf("n%03d@sim", i)) }
 	for i := range nodes {
 		n := &nodes[i]
 		n.Name = name(i)
 		for k := range nodes {
-			n.Sees = append(n.Sees, introspect.Belief{Node: name(k), State: "up", Reach: "reachable"})
+			n.Sees = append(n.Sees, ops.Belief{Node: name(k), State: "up", Reach: "reachable"})
 			if k != i && len(n.Links) < 100 {
-				n.Links = append(n.Links, introspect.Link{To: name(k)})
+				n.Links = append(n.Links, ops.Link{To: name(k)})
 			}
 		}
 	}
-	if list := splits(nodes); len(list) > 0 {
+	if list := ops.Splits(nodes); len(list) > 0 {
 		t.Errorf("%d pairs of a healthy cluster do not see each other", len(list))
 	}
 }
@@ -238,15 +232,15 @@ func TestAlarmsOfASilentNodeStay(t *testing.T) {
 }
 
 func TestLastAlarmsEnd(t *testing.T) {
-	now, silent := time.Now(), []introspect.Failure{{Node: "b@sim"}}
+	now, silent := time.Now(), []ops.Failure{{Node: "b@sim"}}
 	for _, after := range []struct {
 		time   time.Duration
-		silent []introspect.Failure
+		silent []ops.Failure
 		want   int
 	}{{keepAlarms, silent, 1}, {keepAlarms + 1, silent, 0}, {time.Second, nil, 0}} {
 		var last lastAlarms
-		last.complete(&introspect.Events{Alarms: []sysmon.Alarm{{Node: "b@sim"}}}, now)
-		e := introspect.Events{Silent: after.silent}
+		last.complete(&ops.Events{Alarms: []sysmon.Alarm{{Node: "b@sim"}}}, now)
+		e := ops.Events{Silent: after.silent}
 		last.complete(&e, now.Add(after.time))
 		if len(e.Alarms) != after.want {
 			t.Errorf("%+v: %v", after, e.Alarms)
@@ -254,25 +248,21 @@ func TestLastAlarmsEnd(t *testing.T) {
 	}
 }
 
-// groupsAway is a database of which one node is not heard.
-type groupsAway struct{ introspect.Storage }
-
-func (groupsAway) Database(context.Context, banyan.Atom) (d introspect.Database, _ error) {
-	d.Nodes = []introspect.DatabaseNode{{Name: "a@h", State: "up", Stores: 9}, {Name: "c@h", State: "down", Stores: 9}}
-	for i := range uint64(9) {
-		d.Groups = append(d.Groups, introspect.DatabaseGroup{Number: i, Leader: "a@h", Missing: 1})
-	}
-	return d, nil
-}
-
 func TestOneTroubleOfManyGroupsIsOneCard(t *testing.T) {
-	says(t, New(banyantest.Node(t), Options{Storage: groupsAway{}}), "/database", http.StatusOK,
-		`Each of 9 groups: a replica is missing. Unreachable: <a href="./node?name=c%40h">c@h</a>.</li></ul>`)
+	var groups []ops.GroupStatus
+	for i := range uint64(9) {
+		groups = append(groups, opsfake.Group(i, 2))
+		groups[i].Missing = 1
+	}
+	n := banyantest.Node(t)
+	opsfake.Serve(t, n, ops.DatabaseFeature, opsfake.DatabaseOf(groups...))
+	says(t, New(n, Options{}), "/database", http.StatusOK,
+		`Each of 9 groups: a replica is missing. Unreachable: <a href="./node?name=d%40h">d@h</a>.</li></ul>`)
 }
 
 // The drawing has a link to a silent node if the other end tells of it.
 func TestLinkToASilentNodeIsDrawn(t *testing.T) {
-	m := mapOf([]introspect.Node{{Name: "a@h", Links: []introspect.Link{{To: "b@h"}}},
+	m := mapOf([]ops.Node{{Name: "a@h", Links: []ops.Link{{To: "b@h"}}},
 		{Name: "b@h", Silent: "it gives no answer in time"}, {Name: "c@h", Silent: "it is not reached"}})
 	if len(m.Lines) != 1 || m.Lines[0].Title != "a@h and b@h" {
 		t.Errorf("%+v", m.Lines)

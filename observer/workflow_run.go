@@ -11,16 +11,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // runView is the page of a run.
-type runView workflowops.Run
+type runView ops.Run
 
 func loadRun(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
-	get := workflowops.Client.Get
+	get := ops.Workflows.Get
 	if who.role >= Operator {
-		get = workflowops.Client.GetWithValues
+		get = ops.Workflows.GetWithValues
 	}
 	run, err := o.getRun(ctx, q.Get("run"), get)
 	return runView(run), err
@@ -39,8 +39,8 @@ type timeline struct {
 }
 
 type timelineRow struct {
-	workflowops.Step
-	Values workflowops.StepValues // empty for roles below Operator
+	ops.Step
+	Values ops.StepValues // empty for roles below Operator
 	Took   string
 	Bars   []bar
 }
@@ -91,7 +91,7 @@ func (t timeline) Ticks() []string {
 }
 
 // bars returns the waits of a step first, and then the periods that are drawn over them.
-func (t timeline) bars(s workflowops.Step) []bar {
+func (t timeline) bars(s ops.Step) []bar {
 	end := cmp.Or(s.Finished, t.end)
 	bars := t.waitBars(s, end)
 	if w := s.Waited; w.Limit != "" {
@@ -117,7 +117,7 @@ func (t timeline) bars(s workflowops.Step) []bar {
 }
 
 // waitBars returns the periods of a step outside its attempts. Without attempts, that is the whole step.
-func (t timeline) waitBars(s workflowops.Step, end time.Time) (bars []bar) {
+func (t timeline) waitBars(s ops.Step, end time.Time) (bars []bar) {
 	switch hasAttempts := s.Kind == "step" || s.Kind == "call"; {
 	case len(s.Attempts) > 0:
 	case hasAttempts && s.Limit == "" && s.Waited.Limit == "", s.Kind == "child": // a stored step may have no attempts
@@ -178,7 +178,7 @@ func preciseTime(d time.Duration) string {
 }
 
 // valuePreview returns the start of a value that does not fit on a line, and "" for one that does.
-func valuePreview(v workflowops.Value) string {
+func valuePreview(v ops.Value) string {
 	const most = 100
 	if v.Bytes <= most {
 		return ""

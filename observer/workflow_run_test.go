@@ -8,16 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func TestTimeline(t *testing.T) {
 	at := func(second int64) time.Time { return time.Unix(1000+second, 0) }
-	run := runView{Name: "agent/1", Finished: at(100), Steps: []workflowops.Step{
+	run := runView{Name: "agent/1", Finished: at(100), Steps: []ops.Step{
 		{Name: "stored without attempts", Kind: "step", State: "done", Started: at(0), Finished: at(10), Failures: 3},
 		{Name: "retried", Kind: "step", State: "done", Started: at(10), Finished: at(50), OmittedAttempts: 6,
-			Waited: workflowops.LimitWait{Limit: "gpu", Started: at(35), Finished: at(40)},
-			Attempts: []workflowops.Attempt{
+			Waited: ops.LimitWait{Limit: "gpu", Started: at(35), Finished: at(40)},
+			Attempts: []ops.Attempt{
 				{Started: at(10), Finished: at(15), State: "failed"},
 				{Started: at(30), State: "interrupted"},
 				{Started: at(40), Finished: at(50), State: "done"},

@@ -3,15 +3,16 @@
 package observer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // The paths have two words, so that they do not collide with the path of a Sheet.
@@ -22,8 +23,8 @@ const (
 
 // The actions on a workflow run.
 const (
-	retryRun  introspect.Action = "retry-run"
-	cancelRun introspect.Action = "cancel-run"
+	retryRun  ops.Action = "retry-run"
+	cancelRun ops.Action = "cancel-run"
 )
 
 const (
@@ -39,15 +40,15 @@ type runsPage struct {
 	Workflow, Status, IDPrefix string
 	Children                   bool
 
-	Runs []workflowops.Run
+	Runs []ops.Run
 	Next string
 
-	Unindexed   bool // see workflowops.Listing
+	Unindexed   bool // see ops.RunListing
 	NoWorkflows bool
 }
 
 // Statuses are the choices of the filter.
-func (runsPage) Statuses() []string { return workflowops.Statuses }
+func (runsPage) Statuses() []string { return ops.RunStatuses }
 
 // EndsEarly reports whether the page has fewer runs than fit, although the search is not over.
 func (v runsPage) EndsEarly() bool { return v.Next != "" && len(v.Runs) < maxRuns }
@@ -62,8 +63,11 @@ func (v runsPage) NextPage() string {
 }
 
 func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
-	f := workflowops.Filter{Workflow: strings.TrimSpace(q.Get("workflow")), Status: q.Get("status"),
+	f := ops.RunFilter{Workflow: strings.TrimSpace(q.Get("workflow")), Status: q.Get("status"),
 		IDPrefix: q.Get("prefix"), Children: q.Get("children") == "1"}
+	if name, id, ok := strings.Cut(f.Workflow, "/"); ok && f.IDPrefix == "" { // a run, as it is listed
+		f.Workflow, f.IDPrefix = name, id
+	}
 	if err := f.Check(); err != nil {
 		return nil, runTrouble("Invalid filter", err.Error())
 	}
@@ -71,14 +75,20 @@ func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	if err != nil {
 		return nil, err
 	}
+	var list ops.RunListing
+	for _, f = range readingsOf(f, q.Get("after") == "") {
+		list, err = ops.Workflows{Nodes: nodes}.Find(ctx, f, q.Get("after"), maxRuns, maxSearches)
+		if err != nil || len(list.Runs) > 0 {
+			break
+		}
+	}
 	v := runsPage{Workflow: f.Workflow, Status: f.Status, IDPrefix: f.IDPrefix, Children: f.Children}
-	list, err := workflowops.Client{Nodes: nodes}.Find(ctx, f, q.Get("after"), maxRuns, maxSearches)
 	switch {
-	case errors.Is(err, workflowops.ErrInvalidPage):
+	case errors.Is(err, ops.ErrInvalidPage):
 		return nil, runTrouble("Page not found", "The cursor is invalid, or belongs to another filter.")
-	case errors.Is(err, workflowops.ErrNotReady):
+	case errors.Is(err, ops.ErrRunsNotReady):
 		return nil, runTrouble(runsNotReady, "Try again later: "+err.Error()+".")
-	case errors.Is(err, workflowops.ErrNoWorkflows):
+	case errors.Is(err, ops.ErrNoWorkflows):
 		v.NoWorkflows = true
 		return v, nil
 	}
@@ -88,22 +98,42 @@ func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	return v, err
 }
 
+// readingsOf returns the filters to try in order: as typed, without the white space that comes with pasting, and with
+// the prefix read as WORKFLOW/ID. An id may contain both spaces and slashes.
+func readingsOf(typed ops.RunFilter, isFirstPage bool) []ops.RunFilter {
+	if !isFirstPage {
+		return []ops.RunFilter{typed}
+	}
+	trimmed := typed
+	trimmed.IDPrefix = strings.TrimSpace(typed.IDPrefix)
+	named := trimmed
+	name, id, ok := strings.Cut(trimmed.IDPrefix, "/")
+	named.Workflow, named.IDPrefix = name, id
+	if !ok || named.Check() != nil || typed.Workflow != "" && typed.Workflow != name {
+		named = trimmed
+	}
+	return slices.Compact([]ops.RunFilter{typed, trimmed, named})
+}
+
 func runTrouble(what, why string) trouble {
 	return trouble{What: what, Why: why, Link: runsPath, Text: "See all runs"}
 }
 
-// runGetter is Get or GetWithValues of workflowops.Client.
-type runGetter func(workflowops.Client, context.Context, string) (workflowops.Run, error)
+// runGetter is Get or GetWithValues of ops.Workflows.
+type runGetter func(ops.Workflows, context.Context, string) (ops.Run, error)
 
-func (o *Observer) getRun(ctx context.Context, name string, get runGetter) (run workflowops.Run, _ error) {
-	if !workflowops.ValidName(name) {
+func (o *Observer) getRun(ctx context.Context, name string, get runGetter) (run ops.Run, _ error) {
+	if !ops.ValidRunName(name) {
 		return run, runTrouble("Run not found", "The name of a run is WORKFLOW/ID.")
 	}
 	nodes, err := o.jobNodes(ctx)
 	if err == nil {
-		run, err = get(workflowops.Client{Nodes: nodes}, ctx, name)
+		run, err = get(ops.Workflows{Nodes: nodes}, ctx, name)
 	}
-	if errors.Is(err, workflowops.ErrNotFound) || errors.Is(err, workflowops.ErrNoWorkflows) {
+	if trimmed := strings.TrimSpace(name); errors.Is(err, ops.ErrNoRun) && trimmed != name { // it was pasted
+		return o.getRun(ctx, trimmed, get)
+	}
+	if errors.Is(err, ops.ErrNoRun) || errors.Is(err, ops.ErrNoWorkflows) {
 		err = runTrouble("Run not found", "It has not been started, or has finished and expired.")
 	}
 	return run, err
@@ -111,10 +141,11 @@ func (o *Observer) getRun(ctx context.Context, name string, get runGetter) (run 
 
 // confirmRun describes what retrying or canceling a run does.
 func (o *Observer) confirmRun(ctx context.Context, want deed) (confirmation, error) {
-	run, err := o.getRun(ctx, want.Run, workflowops.Client.Get)
+	run, err := o.getRun(ctx, want.Run, ops.Workflows.Get)
 	if err == nil && !run.Finished.IsZero() {
 		err = runTrouble("The run has finished", "Its status is "+run.Status+".")
 	}
+	want.Run = cmp.Or(run.Name, want.Run)
 	c := confirmation{deed: want, Name: "the run " + want.Run, Kind: "Now " + run.Status + ".", Title: "Retry",
 		Then: "Its function is called now, and a failing step is attempted again. Finished steps are not repeated."}
 	if want.Do == cancelRun {
@@ -133,14 +164,14 @@ func (o *Observer) actOnRun(ctx context.Context, d deed, who visitor) error {
 	if err != nil {
 		return err
 	}
-	do := workflowops.Retry
+	do := ops.RetryRun
 	if d.Do == cancelRun {
-		do = workflowops.Cancel
+		do = ops.CancelRun
 	}
 	name, _, _ := strings.Cut(d.Run, "/")
 	return o.logged(ctx, "workflows", fmt.Sprintf("%s of a run of workflow %q by %s", do, name, who.name), func() error {
-		err := workflowops.Client{Nodes: nodes}.Act(ctx, d.Run, do)
-		for _, plain := range []error{nil, workflowops.ErrNotFound, workflowops.ErrFinished, workflowops.ErrUnavailable, workflowops.ErrNoWorkflows} {
+		err := ops.Workflows{Nodes: nodes}.Act(ctx, d.Run, do)
+		for _, plain := range []error{nil, ops.ErrNoRun, ops.ErrRunFinished, ops.ErrRunsUnavailable, ops.ErrNoWorkflows} {
 			if errors.Is(err, plain) {
 				return plain
 			}

@@ -21,7 +21,6 @@ import (
 
 func init() {
 	banyan.RegisterCall[orders]("") // it may get fields
-	banyan.RegisterError("place.not_started", ErrNotStarted)
 }
 
 // agentName is the registered name of the process that takes orders for a node, agentKey its name in the database.

@@ -18,15 +18,6 @@ func stateAction(name, object string) audit.Action {
 		ErrInvalidEntityKey, ErrNotStarted, ErrNowhere, banyan.ErrTimeout, context.DeadlineExceeded}}
 }
 
-func (m getQuery) Audit() audit.Action {
-	a := stateAction("entity state", m.Kind+"/"+m.Key)
-	if m.Export { // a record for each key would displace the rest of the trail
-		a.Name, a.Object, a.Detail = "entity export", m.Kind, "key by key"
-	}
-	a.Polled = true
-	return a
-}
-
 func (m setQuery) Audit() audit.Action { return stateAction("entity set", m.Kind+"/"+m.Replace.Key) }
 
 func (m restoreQuery) Audit() audit.Action {
@@ -66,41 +57,9 @@ func (m logQuery) Audit() audit.Action {
 	return audit.Action{Name: "entity log", Object: m.Kind + "/" + m.Query.Key, Detail: m.Query.Log, Polled: true}
 }
 
-func (m duplicatesQuery) Audit() audit.Action {
-	return audit.Action{Name: "entity duplicates", Object: m.Kind, Polled: true}
-}
-
 func (m reshardQuery) Audit() audit.Action {
 	if m.Shards == 0 {
 		return audit.Action{}
 	}
 	return audit.Action{Name: "entity reshard", Object: m.Kind, Detail: fmt.Sprintf("to %d shards", m.Shards)}
-}
-
-func (listLetters) Audit() audit.Action { return audit.Action{Name: "dead ls", Polled: true} }
-
-func (m resolveLetter) Audit() audit.Action {
-	if m.Retry {
-		return audit.Action{Name: "dead retry", Object: m.ID}
-	}
-	return audit.Action{Name: "dead discard", Object: m.ID}
-}
-
-func (m workQuery) Audit() audit.Action {
-	return audit.Action{Name: "job pending", Object: m.Filter.Name, Polled: true}
-}
-
-func (m pauseJobs) Audit() audit.Action {
-	if m.Paused {
-		return audit.Action{Name: "job pause", Object: m.Job}
-	}
-	return audit.Action{Name: "job resume", Object: m.Job}
-}
-
-func (m moveQuery) Audit() audit.Action {
-	return audit.Action{Name: "place move", Object: m.Name, Detail: "to " + string(m.To)}
-}
-
-func (m askQuery) Audit() audit.Action {
-	return audit.Action{Name: map[int]string{askStop: "place stop", askRestart: "place restart"}[m.What], Object: m.Name}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/supervisor"
 )
 
 // Bundle combines several declarations into one, so that a package can export a single value for [Start] or
@@ -42,6 +43,11 @@ func unbundled(placed []Placed) (list []Placed) {
 func (internals) Declared(ctx context.Context, name string) bool {
 	p, ok := placers.Load(banyan.NodeOf(ctx))
 	return ok && (p.(*Placer).office.jobs[name] != nil || p.(*Placer).office.receivers[name] != nil)
+}
+
+// Companion returns an option for a kind. Each node that declares the kind runs child, as long as its Placer.
+func (internals) Companion(child supervisor.Spec) Option {
+	return option{set: func(d *declaration) { d.companions = append(d.companions, child) }}
 }
 
 // Default returns an option with the settings of o, which later options can override without a conflict. o must be the

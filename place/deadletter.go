@@ -14,39 +14,9 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
-
-func init() { // they may get fields
-	banyan.RegisterCall[listLetters]("")
-	banyan.RegisterCall[resolveLetter]("")
-}
-
-// DeadLetter is a post, job or reminder that has failed permanently and is no longer retried; see [MaxAttempts]. It
-// is kept until it is passed to [Remote.RetryDeadLetter] or [Remote.DiscardDeadLetter]. A post or reminder that
-// became a dead letter has not taken effect. For a reminder, both From and To are its entity.
-//
-// A log entry that blocks its key in a consumer is also reported as a dead letter, with its cursor in JSON; see
-// [KeyLog.Consume].
-type DeadLetter struct {
-	// ID identifies the dead letter to [Remote.RetryDeadLetter] and [Remote.DiscardDeadLetter].
-	ID string
-	// From is the sender, such as "wallet:ann". It is empty for a post that was sent outside a turn.
-	From string
-	// To is the receiver of a post. It is empty for a job.
-	To string
-	// Name is the name of the message or the job type.
-	Name string
-	// JSON is the message or the job's argument, for display. It is truncated to 4 KiB.
-	JSON string
-
-	// Attempts is the number of failed attempts.
-	Attempts int
-	// Error is the error text of the last attempt.
-	Error string
-	// Failed is the time of the failure.
-	Failed time.Time
-}
 
 const (
 	// letterPage is large because each page is a transaction over all groups, which takes long in a busy cluster.
@@ -77,27 +47,7 @@ func parseLetterID(id string) (l store.Letter, err error) {
 
 // deadLetters returns an iterator over the dead letters of the whole cluster. See [Remote.DeadLetters].
 func (p *Placer) deadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
-	return lettersBy(func(after string) ([]DeadLetter, error) { return p.letters(ctx, after) })
-}
-
-func lettersBy(page func(after string) ([]DeadLetter, error)) iter.Seq2[DeadLetter, error] {
-	return func(yield func(DeadLetter, error) bool) {
-		for after := ""; ; {
-			list, err := page(after)
-			if err != nil {
-				yield(DeadLetter{}, fmt.Errorf("place: list dead letters: %w", err))
-			}
-			if err != nil || len(list) == 0 {
-				return
-			}
-			for _, l := range list {
-				after = l.ID
-				if !yield(l, nil) {
-					return
-				}
-			}
-		}
-	}
+	return ops.LettersBy(func(after string) ([]DeadLetter, error) { return p.letters(ctx, after) })
 }
 
 func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, err error) {
@@ -112,13 +62,15 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	for _, l := range page {
 		shown := withoutStamp(l.Item)
 		text := codec.JSON(shown.Data)
-		list = append(list, DeadLetter{letterID(l), l.From, receiverName(l.To, l.Key), shown.Name,
-			string(text[:min(len(text), maxLetterJSON)]), l.Attempts, l.Error, time.UnixMicro(l.Failed)})
+		list = append(list, DeadLetter{
+			ID: letterID(l), From: l.From, To: receiverName(l.To, l.Key), Name: shown.Name,
+			JSON: string(text[:min(len(text), maxLetterJSON)]), Attempts: l.Attempts, Error: l.Error, Failed: time.UnixMicro(l.Failed),
+		})
 	}
 	return list, err
 }
 
-func (p *Placer) resolve(ctx context.Context, id string, retry bool) (resolved resolution, _ error) {
+func (p *Placer) resolve(ctx context.Context, id string, retry bool) (resolved ops.Resolution, _ error) {
 	l, err := parseLetterID(id)
 	if err != nil && id != "" && !strings.Contains(id, ".") { // as JobID and the log have it
 		for letter, failed := range p.deadLetters(ctx) {
@@ -163,10 +115,7 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) (resolved r
 // DeadLetters returns an iterator over the dead letters of the whole cluster, in no particular order. Iteration
 // stops after an error.
 func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
-	return lettersBy(func(after string) ([]DeadLetter, error) {
-		list, err := banyan.Call(ctx, r.at, listLetters{after})
-		return list, notStarted(err)
-	})
+	return r.ops.DeadLetters(ctx)
 }
 
 // RetryDeadLetter schedules the dead letter with the given ID to run again, and returns without waiting for it to
@@ -176,8 +125,7 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 // still take effect only once. If their receipts have expired, which takes at least seven days, they fail with
 // [banyan.ErrReplyLost].
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
-	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
-	return notStarted(err)
+	return r.ops.RetryDeadLetter(ctx, id)
 }
 
 // DiscardDeadLetter deletes the dead letter with the given ID. If it is a log entry, the consumer skips that entry.
@@ -185,32 +133,20 @@ func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 // It returns [ErrNoDeadLetter] if there is no such dead letter, and [ErrProtected] for a post between two workflow
 // runs.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
-	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
-	return notStarted(err)
+	return r.ops.DiscardDeadLetter(ctx, id)
 }
 
-type listLetters struct{ After string }
-
-func (m listLetters) Call(s *remoteServer, self *banyan.Self) ([]DeadLetter, error) {
-	answerAside(self, func(ctx context.Context) ([]DeadLetter, error) { return s.p.letters(ctx, m.After) })
+func (s *remoteServer) DeadLetters(self *banyan.Self, after string) ([]DeadLetter, error) {
+	answerAside(self, func(ctx context.Context) ([]DeadLetter, error) { return s.p.letters(ctx, after) })
 	return nil, nil
 }
 
-type resolveLetter struct {
-	ID    string
-	Retry bool
+func (s *remoteServer) Resolve(self *banyan.Self, id string, retry bool) (ops.Resolution, error) {
+	answerAside(self, func(ctx context.Context) (ops.Resolution, error) { return s.p.resolve(ctx, id, retry) })
+	return ops.Resolution{}, nil
 }
 
-func (m resolveLetter) Call(s *remoteServer, self *banyan.Self) (resolution, error) {
-	answerAside(self, func(ctx context.Context) (resolution, error) { return s.p.resolve(ctx, m.ID, m.Retry) })
-	return resolution{}, nil
-}
-
-// resolution tells the audit trail what a dead letter was, since its ID can no longer be looked up. On the wire it is
-// the atom true.
-type resolution struct{ What string }
-
-func resolutionOf(letter store.Item) resolution {
+func resolutionOf(letter store.Item) ops.Resolution {
 	what := "job " + letter.Name
 	if letter.To != "" {
 		what = fmt.Sprintf("post %s to %s", withoutStamp(letter).Name, receiverName(letter.To, letter.Key))
@@ -218,14 +154,5 @@ func resolutionOf(letter store.Item) resolution {
 	if letter.From != "" {
 		what += " from " + letter.From
 	}
-	return resolution{what}
+	return ops.Resolution{What: what}
 }
-
-// AuditDetail implements audit.Detailed.
-func (r resolution) AuditDetail() string { return r.What }
-
-// MarshalTerm implements etf.TermMarshaler.
-func (resolution) MarshalTerm() (any, error) { return true, nil } //lint:any a term
-
-// UnmarshalTerm implements etf.TermUnmarshaler.
-func (*resolution) UnmarshalTerm(_, _ any) error { return nil } //lint:any a term

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/supervisor"
 )
 
 // declaration is what all nodes say alike of a singleton, a child of a tree or a kind of entities.
@@ -54,6 +55,8 @@ type declaration struct {
 	isShard bool // of the children of the tree behind Entities
 
 	constructor // at most the state for a child of a tree, which has its spec
+
+	companions []supervisor.Item // see internals.Companion
 }
 
 // constructor is what depends on the type of the state.

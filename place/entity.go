@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/leftover"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/routehint"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -102,7 +103,7 @@ func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.sha
 
 const (
 	defaultShards = 256
-	maxKey        = 200 // bytes: it is part of a registered name
+	maxKey        = ops.MaxEntityKey // bytes: it is part of a registered name
 )
 
 func (k *entityKind) placed() *declaration { return k.shards.placed() }

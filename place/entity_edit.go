@@ -16,91 +16,42 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { // these may get fields
-	banyan.RegisterCall[getQuery]("")
 	banyan.RegisterCall[setQuery]("")
 	banyan.RegisterCall[replaceEntity]("")
 	banyan.RegisterError("place.changed", ErrChanged)
 	banyan.RegisterError("place.invalid_state", ErrInvalidState)
 }
 
-// StoredEntity is the committed data of an entity, as returned by [Remote.Get] and [Remote.State].
-type StoredEntity struct {
-	// Version identifies the stored state, for [Remote.Set]. It is empty if nothing is stored.
-	Version string
-	// JSON is the state, encoded as JSON.
-	JSON []byte
-	// Problem is usually empty. Otherwise it explains why JSON is incomplete, or is not in the form that
-	// [Remote.Set] accepts.
-	Problem string
-	// Changed is when the state last changed, or the zero time if that is unknown.
-	Changed time.Time
-
-	// Reminders lists the entity's pending reminders.
-	Reminders []Scheduled
-	// Outbox lists up to 100 of the posts and jobs that the entity has committed and that are still pending. Only
-	// the first 20,000 items in the outbox of its shard are searched.
-	Outbox []Scheduled
-}
-
-// Scheduled describes a pending reminder, post or job of an entity.
-type Scheduled struct {
-	// Name is the name of a reminder, followed by its schedule if it repeats; the name of a job type; or the
-	// receiver of a post.
-	Name string
-	// Message is the registered name of the message. It is empty for a job.
-	Message string
-	// JSON is the message or the job's argument, for display. It is truncated to 4,096 characters.
-	JSON string
-	// Due is when the item is due. The zero time means immediately.
-	Due time.Time
-}
-
-// Get returns the committed state of an entity as JSON, together with its reminders and its pending posts and jobs.
-// It starts the entity only if [Kind.Peek] would. If nothing is stored for the key, the result has an empty Version.
+// State returns the committed state of an entity as JSON, together with its reminders. It starts the entity only if
+// [Kind.Peek] would. If nothing is stored for the key, the result has an empty Version.
 //
 // The node of r must declare the kind, and the kind must be readable by [Kind.Peek].
-func (r Remote) Get(ctx context.Context, kind, key string) (StoredEntity, error) {
-	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Outbox: true})
-	return e, notStarted(err)
-}
-
-// State returns the committed state and the reminders of an entity. It is like [Remote.Get], but cheaper, because
-// it leaves Outbox empty.
 func (r Remote) State(ctx context.Context, kind, key string) (StoredEntity, error) {
-	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Export: ctx.Value(entityview.Exporting{}) != nil})
-	return e, notStarted(err)
+	return r.ops.State(ctx, kind, key)
 }
 
-type getQuery struct {
-	Kind, Key string
-	Outbox    bool
-	Export    bool // it is one of the reads of an export
-}
-
-const maxShownItems = 100
-
-func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (e StoredEntity, err error) {
-		if err := checkKey(m.Kind, m.Key); err != nil {
+func (s *remoteServer) Stored(self *banyan.Self, kind, key string, withOutbox bool) (StoredEntity, error) {
+	return answerFor(s, self, kind, func(ctx context.Context, l *localKind) (e StoredEntity, err error) {
+		if err := checkKey(kind, key); err != nil {
 			return e, err
 		}
-		r, elements, err := l.recordForOperator(ctx, m.Key)
+		r, elements, err := l.recordForOperator(ctx, key)
 		if err != nil {
 			return e, err
 		}
 		e, _ = l.show(ctx, r, elements)
 		e.Reminders = showReminders(r.Reminders)
-		if !m.Outbox {
+		if !withOutbox {
 			return e, nil
 		}
-		items, err := l.space.Outbox(ctx, m.Key, maxShownItems)
+		items, err := l.space.Outbox(ctx, key, ops.MaxOutbox)
 		for _, i := range items {
 			item := Scheduled{Name: i.Name, JSON: shortJSON(i.Data), Due: micro(i.Due)}
 			if i.To != "" {
@@ -115,7 +66,7 @@ func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error)
 func showReminders(reminders []store.Reminder) (list []Scheduled) {
 	for _, r := range reminders {
 		name := strings.Replace(withoutValues(r.Name), scheduleMark, ", ", 1)
-		list = append(list, Scheduled{name, r.Message, shortJSON(r.Data), micro(r.At)})
+		list = append(list, Scheduled{Name: name, Message: r.Message, JSON: shortJSON(r.Data), Due: micro(r.At)})
 	}
 	return list
 }
@@ -158,7 +109,7 @@ func versionOf(json []byte) string {
 const AnyVersion = "*"
 
 // Set replaces the state of an entity with the given JSON if the stored state has the given version, and returns
-// the new version. Pass the Version from [Remote.Get], "" to require that the key does not exist, or [AnyVersion].
+// the new version. Pass the Version from [Remote.State], "" to require that the key does not exist, or [AnyVersion].
 // If the stored state already equals the new one, Set succeeds without writing.
 //
 // The node that holds the key checks the JSON against the state type, stops the entity between two turns, commits
@@ -174,7 +125,7 @@ func (r Remote) Set(ctx context.Context, kind, key string, json []byte, version 
 		m.Replace.By, m.Replace.Stamp = requester(ctx)
 		return banyan.Call(ctx, r.at, m)
 	})
-	return version, notStarted(err)
+	return version, ops.NotStarted(err)
 }
 
 // requester returns the calling node, and the stamp of a request that may be repeated.

@@ -10,53 +10,20 @@ import (
 	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func init() {
-	banyan.RegisterType[EntityInfo]()
 	banyan.RegisterType[entityState]()
-	banyan.RegisterCall[entityQuery]("") // it may get fields
-	banyan.RegisterCall[lookEntity]("")  // likewise
+	banyan.RegisterCall[lookEntity]("") // likewise
 }
 
-// EntityInfo describes the location and status of an entity. It is returned by [Remote.Entity].
-type EntityInfo struct {
-	// Kind and Key identify the entity.
-	Kind, Key string
-	// Shard is the number of the entity's shard.
-	Shard int
-	// Node is the node that holds the shard. It is empty if no node does.
-	Node banyan.Atom
-	// Token is the fencing token of the shard, which its entities share.
-	Token uint64
-	// State describes the entity's status, for display.
-	State string
-	// PID is the entity's process. It is zero if the entity is not running.
-	PID banyan.PID
-	// Started is when the process started. It is zero if the entity is not running.
-	Started time.Time
-	// Messages is the number of messages that the process has received.
-	Messages uint64
-	// Queue is the number of messages waiting in its mailbox.
-	Queue int
-	// Remind is when the next reminder is due. It is zero if there is none, or if the time is unknown.
-	Remind time.Time
-	// Nodes ranks the nodes as candidates for the shard.
-	Nodes []Candidate
-
-	// LastError is the reason why the entity last crashed or failed to start on Node. It is empty if none is
-	// recorded.
-	LastError string
-	// LastErrorAt is when LastError occurred.
-	LastErrorAt time.Time
-}
-
-// describeEntity returns the location and status of an entity. See [Remote.Entity].
-func (p *Placer) describeEntity(ctx context.Context, kind, key string) (EntityInfo, error) {
+// describeEntity returns the location and status of an entity.
+func (p *Placer) describeEntity(ctx context.Context, kind, key string) (ops.EntityInfo, error) {
 	if k := p.kindNamed(kind); k != nil {
 		return k.describe(p.node.Context(ctx), key)
 	}
-	return EntityInfo{}, p.unknownKind(kind)
+	return ops.EntityInfo{}, p.unknownKind(kind)
 }
 
 func checkKey(kind, key string) error {
@@ -69,8 +36,8 @@ func checkKey(kind, key string) error {
 // describeTime is how long a shard has to say how an entity is: one that is being moved does not answer.
 const describeTime = time.Second
 
-func (k *entityKind) describe(ctx context.Context, key string) (EntityInfo, error) {
-	i := EntityInfo{Kind: k.d.name, Key: key, Shard: k.ShardOf(key)}
+func (k *entityKind) describe(ctx context.Context, key string) (ops.EntityInfo, error) {
+	i := ops.EntityInfo{Kind: k.d.name, Key: key, Shard: k.ShardOf(key)}
 	if err := checkKey(k.d.name, key); err != nil {
 		return i, err
 	}
@@ -119,8 +86,8 @@ func microOf(t time.Time) int64 {
 	return t.UnixMicro()
 }
 
-// explanation is the same for who asks about placed processes of any sort.
-func (i EntityInfo) explanation() Explanation {
+// explanationOf is the same for who asks about placed processes of any sort.
+func explanationOf(i ops.EntityInfo) Explanation {
 	state := fmt.Sprintf("%s, in shard %d", i.State, i.Shard)
 	if !i.Started.IsZero() {
 		state += fmt.Sprintf("; %d messages since %s", i.Messages, i.Started.UTC().Format(time.RFC3339))
@@ -220,30 +187,17 @@ func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	return r, nil
 }
 
-// Entity returns the location and status of an entity, and the reasons for the placement of its shard. It does not
-// start the entity. The node of r must declare the kind.
-func (r Remote) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
-	i, err := banyan.Call(ctx, r.at, entityQuery{kind, key})
-	return i, notStarted(err)
-}
-
-type entityQuery struct{ Kind, Key string }
-
-// Idempotent: it only looks.
-func (entityQuery) Idempotent() bool { return true }
-
-// Call answers when the shard has.
-func (m entityQuery) Call(s *remoteServer, self *banyan.Self) (EntityInfo, error) {
-	later := banyan.Defer[EntityInfo](self)
+func (s *remoteServer) Entity(self *banyan.Self, kind, key string) (ops.EntityInfo, error) {
+	later := banyan.Defer[ops.EntityInfo](self)
 	s.p.work.Go(func() {
 		ctx, cancel := context.WithTimeout(s.p.node.Context(s.p.life), patience)
 		defer cancel()
-		i, err := s.p.describeEntity(ctx, m.Kind, m.Key)
+		i, err := s.p.describeEntity(ctx, kind, key)
 		if err != nil {
 			_ = later.Fail(err) // nobody may wait any more
 			return
 		}
 		_ = later.Reply(i) // likewise
 	})
-	return EntityInfo{}, nil
+	return ops.EntityInfo{}, nil
 }

@@ -13,54 +13,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
 )
-
-func init() {
-	banyan.RegisterType[EntityFigures]()
-	banyan.RegisterType[HotEntity]()
-	banyan.RegisterType[EntityReport]()
-	banyan.RegisterCall[figuresQuery]("") // it may get fields
-}
-
-// EntityFigures holds the statistics of one kind of entities on one node. Starts, Failed and Moves are totals since
-// the node started.
-type EntityFigures struct {
-	// Kind is the name of the kind.
-	Kind string
-	// Node is the node that the statistics are from.
-	Node banyan.Atom
-	// Shards is the number of shards on the node.
-	Shards int
-	// Awake is the number of running entities.
-	Awake int
-	// Starts counts entity starts: at a first message, after an idle stop or a crash, or because work was due.
-	Starts uint64
-	// Failed counts the starts that failed.
-	Failed uint64
-	// Moves counts the shards that the node has taken over from other nodes.
-	Moves uint64
-	// Hot lists the busiest entities, busiest first, if they were requested.
-	Hot []HotEntity
-}
-
-// HotEntity describes the load of a busy entity. See [Placer.Entities].
-type HotEntity struct {
-	// Key is the entity's key.
-	Key string
-	// Rate is the number of messages received per second, measured over about 250 ms.
-	Rate float64
-	// Queue is the number of messages waiting in its mailbox.
-	Queue int
-}
-
-// EntityReport holds the entity statistics of all nodes. It is returned by [Remote.AllEntities].
-type EntityReport struct {
-	// List has an element for each kind on each node, sorted by kind and then by node.
-	List []EntityFigures
-	// Silent lists the nodes that did not answer in time, or that run an older build.
-	Silent []banyan.Atom
-}
 
 // kindFigures are what a node counts of one kind. They may be read at any time.
 type kindFigures struct {
@@ -113,7 +68,7 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	hot := map[*entityKind][]HotEntity{}
 	took := time.Since(began).Seconds()
 	look(func(t *activation, s *banyan.Sample) {
-		h := HotEntity{t.key, float64(s.In-before[s.PID]) / took, s.Queue}
+		h := HotEntity{Key: t.key, Rate: float64(s.In-before[s.PID]) / took, Queue: s.Queue}
 		if list := hot[t.kind.kind]; h.Rate > 0 || h.Queue > 0 {
 			at, _ := slices.BinarySearchFunc(list, h, colder)
 			if at < most {
@@ -129,11 +84,11 @@ func colder(a, b HotEntity) int {
 	return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue), strings.Compare(a.Key, b.Key))
 }
 
-// allEntities returns the entity statistics of all nodes. See [Remote.AllEntities].
-func (p *Placer) allEntities(ctx context.Context, hottest int) EntityReport {
+// allEntities returns the entity statistics of all nodes.
+func (p *Placer) allEntities(ctx context.Context, hottest int) ops.EntityReport {
 	ctx, cancel := context.WithTimeout(p.node.Context(ctx), figuresTime)
 	defer cancel()
-	r := EntityReport{List: p.Entities(ctx, hottest)}
+	r := ops.EntityReport{List: p.Entities(ctx, hottest)}
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	for m := range p.cluster.Members() {
@@ -141,7 +96,7 @@ func (p *Placer) allEntities(ctx context.Context, hottest int) EntityReport {
 			continue
 		}
 		work.Go(func() {
-			list, err := At(m.Name).Entities(ctx, hottest)
+			list, err := ops.PlaceAt(m.Name).Entities(ctx, hottest)
 			mu.Lock()
 			defer mu.Unlock()
 			r.List = append(r.List, list...)
@@ -158,42 +113,18 @@ func (p *Placer) allEntities(ctx context.Context, hottest int) EntityReport {
 	return r
 }
 
-// Entities returns the statistics of each kind of entities on the node of r. See [Placer.Entities] for the meaning
-// of hottest.
-func (r Remote) Entities(ctx context.Context, hottest int) ([]EntityFigures, error) {
-	got, err := banyan.Call(ctx, r.at, figuresQuery{Hottest: hottest})
-	return got.List, notStarted(err)
-}
-
-// AllEntities returns the statistics of each kind of entities on every node. A node that does not answer within a
-// second is listed in the report's Silent field, and does not cause an error. See [Placer.Entities] for the meaning
-// of hottest.
-func (r Remote) AllEntities(ctx context.Context, hottest int) (EntityReport, error) {
-	got, err := banyan.Call(ctx, r.at, figuresQuery{Hottest: hottest, All: true})
-	return got, notStarted(err)
-}
-
-type figuresQuery struct {
-	Hottest int
-	All     bool // of all nodes
-}
-
-// Idempotent: it only looks.
-func (figuresQuery) Idempotent() bool { return true }
-
-// Call answers when it has looked, and holds nobody up until then.
-func (m figuresQuery) Call(s *remoteServer, self *banyan.Self) (EntityReport, error) {
-	if m.Hottest <= 0 && !m.All {
-		return EntityReport{List: s.p.Entities(self, 0)}, nil
+func (s *remoteServer) Figures(self *banyan.Self, hottest int, ofAllNodes bool) (ops.EntityReport, error) {
+	if hottest <= 0 && !ofAllNodes {
+		return ops.EntityReport{List: s.p.Entities(self, 0)}, nil
 	}
-	later := banyan.Defer[EntityReport](self)
+	later := banyan.Defer[ops.EntityReport](self)
 	s.p.work.Go(func() {
 		ctx := s.p.node.Context(s.p.life)
-		if m.All {
-			_ = later.Reply(s.p.allEntities(ctx, m.Hottest)) // nobody may wait any more
+		if ofAllNodes {
+			_ = later.Reply(s.p.allEntities(ctx, hottest)) // nobody may wait any more
 			return
 		}
-		_ = later.Reply(EntityReport{List: s.p.Entities(ctx, m.Hottest)}) // likewise
+		_ = later.Reply(ops.EntityReport{List: s.p.Entities(ctx, hottest)}) // likewise
 	})
-	return EntityReport{}, nil
+	return ops.EntityReport{}, nil
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -99,7 +100,7 @@ func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (
 		reply.Caveats = append(reply.Caveats, placehook.OutboxCaveat)
 	}
 	differed := reply.Differed || reply.LogMissing
-	return RestoreResult{reply.Existed, differed, reply.OtherReminders, strings.Join(reply.Caveats, "; ")}, notStarted(err)
+	return RestoreResult{reply.Existed, differed, reply.OtherReminders, strings.Join(reply.Caveats, "; ")}, ops.NotStarted(err)
 }
 
 type restoreQuery struct {

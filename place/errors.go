@@ -6,16 +6,17 @@ import (
 	"errors"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 var (
 	// ErrNowhere is returned when no reachable node runs the destination process. The error of a call or cast also
 	// matches [banyan.ErrNotDelivered], so the message is safe to send again.
-	ErrNowhere = errors.New("it runs nowhere at the moment")
+	ErrNowhere = ops.ErrNowhere
 	// ErrNotStarted is returned when a node has not called [Start], or was started without the declaration that an
 	// operation needs. Pass the declaration to service.Main or Start.
-	ErrNotStarted = errors.New("place.Start was not called for it on this node")
+	ErrNotStarted = ops.ErrNotStarted
 	// ErrNoChild is returned when a [Tree] has no child with the given name.
 	ErrNoChild = errors.New("no such child")
 	// ErrNoSender is returned by [Reply] in a job that no entity or singleton has added. A job that is added both with
@@ -39,7 +40,7 @@ var (
 	// finds a malformed or repeated Idempotency-Key header.
 	ErrInvalidKey = errors.New("invalid idempotency key")
 	// ErrInvalidEntityKey is returned when an entity key is empty, is not valid UTF-8, or exceeds 200 bytes.
-	ErrInvalidEntityKey = errors.New("invalid key")
+	ErrInvalidEntityKey = ops.ErrInvalidEntityKey
 	// ErrOutboxFull is returned when a post or job cannot be added because too many earlier ones are pending. Try
 	// again later.
 	ErrOutboxFull = errors.New("the outbox is full")
@@ -69,5 +70,5 @@ var (
 	ErrProtected = errors.New("refused")
 	// ErrNoDeadLetter is returned when no [DeadLetter] has the given ID, for example because it has already been
 	// retried or discarded.
-	ErrNoDeadLetter = store.ErrNoLetter
+	ErrNoDeadLetter = ops.ErrNoDeadLetter
 )

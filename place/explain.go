@@ -9,49 +9,19 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 func init() {
-	banyan.RegisterCall[askQuery]("") // it may get fields
-	banyan.RegisterType[Explanation]()
-	banyan.RegisterType[Candidate]()
 	banyan.RegisterError("place.no_child", ErrNoChild)
 	banyan.RegisterError("place.no_sender", ErrNoSender)
 	banyan.RegisterError("place.not_saved", ErrNotSaved)
-	banyan.RegisterError("place.nowhere", ErrNowhere)
 	banyan.RegisterError("place.state_too_large", ErrStateTooLarge)
 	banyan.RegisterError("place.key_reused", ErrKeyReused)
 	banyan.RegisterError("place.invalid_key", ErrInvalidKey)
 	banyan.RegisterError("place.outbox_full", ErrOutboxFull)
-	banyan.RegisterError("place.no_dead_letter", ErrNoDeadLetter)
 	banyan.RegisterError("place.inbox", errInbox)
-}
-
-// Explanation describes where a process runs and why. It is returned by [Remote.Explain].
-type Explanation struct {
-	// Name is the name of the singleton, tree, child or entity.
-	Name string
-	// Node is the node that holds the process, or that plans the placement of a tree. It is empty if there is none.
-	Node banyan.Atom
-	// Token is the holder's fencing token. See [Token].
-	Token uint64
-	// State describes the status of the process, for display.
-	State string
-	// Nodes lists the candidate nodes. For a process, they are ranked with the best first.
-	Nodes []Candidate
-}
-
-// Candidate describes how suitable a node is for running a process.
-type Candidate struct {
-	// Node is the name of the node.
-	Node banyan.Atom
-	// Here reports whether the process is on this node.
-	Here bool
-	// Fits reports whether the process could be started on this node now.
-	Fits bool
-	// Why explains the node's rank, or why it is not eligible, for display.
-	Why string
 }
 
 // explain reports where the named process runs and why. See [Remote.Explain].
@@ -59,7 +29,7 @@ func (p *Placer) explain(ctx context.Context, name string) (Explanation, error) 
 	if t, child, ok := p.treeOf(name); ok {
 		if k := p.kindOf(t, child); k != nil {
 			i, err := k.describe(p.node.Context(ctx), child)
-			return i.explanation(), err
+			return explanationOf(i), err
 		}
 		return t.Explain(p.node.Context(ctx), child)
 	}
@@ -124,46 +94,28 @@ func (p *Placer) treeOf(name string) (t *Supervisor, child string, ok bool) {
 // or a tree, a child such as "ingest/reader/7", or an entity such as "cart/user-42". Explain returns
 // [ErrNotStarted] if the node of r does not declare it, and [ErrNoChild] if the tree has no such child.
 func (r Remote) Explain(ctx context.Context, name string) (Explanation, error) {
-	return r.ask(ctx, askExplain, name)
+	return r.ops.Command(ctx, ops.Explain, name)
 }
 
 // Stop gracefully stops a tree or some of its children, which stay stopped until [Remote.Restart] is called. name
 // is a tree such as "ingest", all copies of a child such as "ingest/reader", or one copy such as "ingest/reader/7".
 // A singleton cannot be stopped. Stop waits for at most a minute; see [Supervisor.Stop].
 func (r Remote) Stop(ctx context.Context, name string) error {
-	_, err := r.ask(ctx, askStop, name)
+	_, err := r.ops.Command(ctx, ops.Stop, name)
 	return err
 }
 
 // Restart restarts a tree or some of its children, whether they are stopped or running, and returns when they run.
 // name has the same form as for [Remote.Stop]. Restart waits for at most a minute; see [Supervisor.Restart].
 func (r Remote) Restart(ctx context.Context, name string) error {
-	_, err := r.ask(ctx, askRestart, name)
+	_, err := r.ops.Command(ctx, ops.Restart, name)
 	return err
 }
 
-func (r Remote) ask(ctx context.Context, what int, name string) (Explanation, error) {
-	e, err := banyan.Call(ctx, r.at, askQuery{what, name}, banyan.Timeout(requestTime))
-	return e, notStarted(err)
-}
-
-// askQuery is what another node asks. All but askExplain are answered without an explanation.
-type askQuery struct {
-	What int
-	Name string
-}
-
-const (
-	askExplain = iota + 1
-	askStop
-	askRestart
-)
-
-// Call answers when it is done, and holds nobody up until then.
-func (m askQuery) Call(s *remoteServer, self *banyan.Self) (Explanation, error) {
+func (s *remoteServer) Command(self *banyan.Self, what ops.PlaceCommand, name string) (Explanation, error) {
 	later := banyan.Defer[Explanation](self)
 	s.p.work.Go(func() {
-		e, err := m.do(s.p)
+		e, err := s.p.command(what, name)
 		if err != nil {
 			_ = later.Fail(err) // nobody may wait any more
 			return
@@ -173,16 +125,16 @@ func (m askQuery) Call(s *remoteServer, self *banyan.Self) (Explanation, error) 
 	return Explanation{}, nil
 }
 
-func (m askQuery) do(p *Placer) (e Explanation, err error) {
+func (p *Placer) command(what ops.PlaceCommand, name string) (e Explanation, err error) {
 	ctx, cancel := context.WithTimeout(p.node.Context(p.life), requestTime)
 	defer cancel()
-	switch m.What {
-	case askExplain:
-		e, err = p.explain(ctx, m.Name)
-	case askStop:
-		err = p.stopNamed(ctx, m.Name)
-	case askRestart:
-		err = p.restartNamed(ctx, m.Name)
+	switch what {
+	case ops.Explain:
+		e, err = p.explain(ctx, name)
+	case ops.Stop:
+		err = p.stopNamed(ctx, name)
+	case ops.Restart:
+		err = p.restartNamed(ctx, name)
 	default:
 		err = errors.New("place: unknown request: this node runs an older build")
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -26,7 +27,7 @@ func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
 // moment during the call, and entities keep handling messages meanwhile. The kind must be readable by [Kind.Peek].
 //
 // The output has one JSON object per line, in no particular order, with the members "key" and "state". The state
-// has the same form as in [Remote.Get]. If a state has fields that this build does not know, or lacks some and its
+// has the same form as in [Remote.State]. If a state has fields that this build does not know, or lacks some and its
 // entity cannot start, its line begins with a member "warning". If Export returns an error, the output is incomplete.
 //
 // The database retains old versions of rows until Export returns. Export may fail if a write to w blocks for 10
@@ -172,7 +173,7 @@ func (r Remote) Export(ctx context.Context, kind string, w io.Writer) error {
 			_, _ = banyan.Call(ctx, r.at, m) // it also stops when nobody asks
 		}
 		if err != nil || m.ID == 0 {
-			return notStarted(err)
+			return ops.NotStarted(err)
 		}
 	}
 }

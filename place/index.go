@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -329,30 +330,8 @@ func (w *wakeups) backfill(ctx context.Context) error {
 	}
 }
 
-// IndexStatus reports the progress of building an index. It is returned by [Remote.Indexes].
-type IndexStatus struct {
-	// Name is the name of the index.
-	Name string
-	// Missing is the number of shards in which the index is incomplete, out of a total of Shards. Both are 0 once
-	// the index is complete.
-	Missing, Shards int
-}
-
-func init() {
-	banyan.RegisterType[IndexStatus]("#{}")
-	banyan.RegisterCall[indexQuery]("") // it may get fields
-}
-
-// Indexes returns the build status of each index of a kind. The node of r must declare the kind.
-func (r Remote) Indexes(ctx context.Context, kind string) ([]IndexStatus, error) {
-	list, err := banyan.Call(ctx, r.at, indexQuery{kind})
-	return list, notStarted(err)
-}
-
-type indexQuery struct{ Kind string }
-
-func (m indexQuery) Call(s *remoteServer, self *banyan.Self) ([]IndexStatus, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (list []IndexStatus, err error) {
+func (s *remoteServer) Indexes(self *banyan.Self, kind string) ([]ops.IndexStatus, error) {
+	return answerFor(s, self, kind, func(ctx context.Context, l *localKind) (list []ops.IndexStatus, err error) {
 		for _, x := range l.kind.d.indexes {
 			status, err := l.indexStatus(ctx, x)
 			if err != nil {
@@ -364,14 +343,14 @@ func (m indexQuery) Call(s *remoteServer, self *banyan.Self) ([]IndexStatus, err
 	})
 }
 
-func (l *localKind) indexStatus(ctx context.Context, x *index) (IndexStatus, error) {
+func (l *localKind) indexStatus(ctx context.Context, x *index) (ops.IndexStatus, error) {
 	if !x.unique() {
 		page, err := l.list(ctx, store.Query{Index: x.id, Bounded: true})
-		return IndexStatus{x.name, page.Incomplete, page.Shards}, err
+		return ops.IndexStatus{Name: x.name, Missing: page.Incomplete, Shards: page.Shards}, err
 	}
 	c, err := l.coverage(ctx)
 	if err != nil || c.missing[x.id] == 0 {
-		return IndexStatus{Name: x.name}, err
+		return ops.IndexStatus{Name: x.name}, err
 	}
-	return IndexStatus{x.name, c.missing[x.id], c.shards}, nil
+	return ops.IndexStatus{Name: x.name, Missing: c.missing[x.id], Shards: c.shards}, nil
 }

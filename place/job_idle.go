@@ -5,6 +5,8 @@ package place
 import (
 	"context"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A job may find that what should run it is missing, such as an Elixir worker. It waits in its slot, which bounds the
@@ -43,7 +45,7 @@ func (internals) AwaitWorker(ctx context.Context, since time.Time, wait func() b
 }
 
 // addIdle corrects the statistics of a type.
-func (x *executor) addIdle(j *JobStats) {
+func (x *executor) addIdle(j *ops.JobStats) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	idle := x.idle[j.Name]

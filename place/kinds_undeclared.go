@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -33,7 +34,7 @@ func (internals) UndeclaredKinds(ctx context.Context, p *Placer) ([]string, erro
 		if len(kinds) == 0 || m.State.Over() || m.Name == p.node.Name() {
 			continue
 		}
-		list, err := At(m.Name).Entities(p.node.Context(ctx), 0)
+		list, err := ops.PlaceAt(m.Name).Entities(p.node.Context(ctx), 0)
 		if err != nil && !errors.Is(err, ErrNotStarted) {
 			return nil, fmt.Errorf("ask %s for its kinds: %w", m.Name, err)
 		}

@@ -121,21 +121,6 @@ func (p *Placer) addConsumers(placed []Placed) error {
 	return nil
 }
 
-// ConsumerStats describes the progress of a log consumer in the shards that one node holds. See
-// [Remote.Consumers].
-type ConsumerStats struct {
-	// Kind, Log and Name are the names of the kind, its log and the consumer.
-	Kind, Log, Name string
-	// Lag is the age of the oldest entry that the consumer has not processed.
-	Lag time.Duration
-	// Error is the error of the last batch or, if there is none, of the oldest entry that blocks a key.
-	Error string
-	// Held is the number of keys that are blocked by a failed entry.
-	Held int
-	// Paused reports whether the consumer is paused by [Remote.PauseJobs].
-	Paused bool
-}
-
 type batchKey struct{}
 
 // entryIn returns the id or the cursor of an entry of the consumer of ctx that an idempotency key contains, or "".

@@ -13,13 +13,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { // they may get fields
 	banyan.RegisterCall[logQuery]("")
-	banyan.RegisterCall[logNamesQuery]("")
-	banyan.RegisterCall[consumersQuery]("")
 }
 
 type logQuery struct {
@@ -29,17 +28,37 @@ type logQuery struct {
 }
 
 func (m logQuery) Call(s *remoteServer, self *banyan.Self) (store.LogPage, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (page store.LogPage, err error) {
-		i := slices.IndexFunc(l.kind.d.logs, func(log *logType) bool { return log.name == m.Query.Log })
-		if i < 0 {
-			return page, unknownKindError(fmt.Sprintf("%q has no log %q on %s; its logs are %q", m.Kind, m.Query.Log, s.p.node.Name(), l.logNames()))
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (store.LogPage, error) {
+		return m.read(ctx, l, s.p.node.Name())
+	})
+}
+
+func (m logQuery) read(ctx context.Context, l *localKind, node banyan.Atom) (page store.LogPage, err error) {
+	if !slices.Contains(l.logNames(), m.Query.Log) {
+		return page, unknownKindError(fmt.Sprintf("%q has no log %q on %s; its logs are %q", m.Kind, m.Query.Log, node, l.logNames()))
+	}
+	if err := errors.Join(checkKey(m.Kind, m.Query.Key), checkLogCursor(m.Kind, m.Query.Log, m.Query.Key, string(m.Query.From)), checkLimit(m.Query.Limit)); err != nil {
+		return page, err
+	}
+	page, err = l.log(ctx, m.Query)
+	for j := 0; m.JSON && j < len(page.Entries); j++ {
+		page.Entries[j].Data = codec.JSON(page.Entries[j].Data)
+	}
+	return page, err
+}
+
+func (s *remoteServer) LogPage(self *banyan.Self, q ops.LogQuery) (ops.LogPage, error) {
+	newest := store.LogQuery{Log: q.Log, Key: q.Key, From: store.Seq(q.Before), Backward: true, Limit: q.Limit, Verify: true}
+	return answerFor(s, self, q.Kind, func(ctx context.Context, l *localKind) (page ops.LogPage, _ error) {
+		found, err := logQuery{q.Kind, newest, true}.read(ctx, l, s.p.node.Name())
+		if found.Foreign {
+			return page, errForeignCursor
 		}
-		if err := errors.Join(checkKey(m.Kind, m.Query.Key), checkLogCursor(m.Kind, m.Query.Log, m.Query.Key, string(m.Query.From)), checkLimit(m.Query.Limit)); err != nil {
-			return page, err
-		}
-		page, err = l.log(ctx, m.Query)
-		for j := 0; m.JSON && j < len(page.Entries); j++ {
-			page.Entries[j].Data = codec.JSON(page.Entries[j].Data)
+		for _, e := range found.Entries {
+			page.Entries = append(page.Entries, ops.LogEntry{Time: micro(e.At).UTC(), JSON: e.Data})
+			if found.More {
+				page.Next = string(e.Seq)
+			}
 		}
 		return page, err
 	})
@@ -59,19 +78,11 @@ func (r Remote) Log(ctx context.Context, kind, log, key, cursor string, limit in
 			next = string(e.Seq)
 		}
 	}
-	return page, next, notStarted(err)
+	return page, next, ops.NotStarted(err)
 }
 
-// Logs returns the names of the logs of a kind that the node has declared.
-func (r Remote) Logs(ctx context.Context, kind string) ([]string, error) {
-	names, err := banyan.Call(ctx, r.at, logNamesQuery{kind})
-	return names, notStarted(err)
-}
-
-type logNamesQuery struct{ Kind string }
-
-func (m logNamesQuery) Call(s *remoteServer, self *banyan.Self) ([]string, error) {
-	return answerFor(s, self, m.Kind, func(_ context.Context, l *localKind) ([]string, error) { return l.logNames(), nil })
+func (s *remoteServer) LogNames(self *banyan.Self, kind string) ([]string, error) {
+	return answerFor(s, self, kind, func(_ context.Context, l *localKind) ([]string, error) { return l.logNames(), nil })
 }
 
 func (l *localKind) logNames() (names []string) {
@@ -81,23 +92,18 @@ func (l *localKind) logNames() (names []string) {
 	return names
 }
 
-// Consumers returns the statistics of the log consumers on the node, sorted by kind, log and name.
-func (r Remote) Consumers(ctx context.Context) ([]ConsumerStats, error) {
-	list, err := banyan.Call(ctx, r.at, consumersQuery{})
-	return list, notStarted(err)
-}
-
-type consumersQuery struct{}
-
-func (consumersQuery) Call(s *remoteServer, _ *banyan.Self) (list []ConsumerStats, _ error) {
+func (s *remoteServer) Consumers() (list []ops.ConsumerStats) {
 	for _, l := range s.p.kinds {
 		for _, f := range l.logs.Feeders {
 			stats, paused := f.Stats(), s.p.office.pauses.has(consumerJob(f.ID.Name))
-			list = append(list, ConsumerStats{l.logs.Name, f.ID.Log, f.ID.Name, stats.Lag, stats.Failure, stats.Held, paused})
+			list = append(list, ops.ConsumerStats{
+				Kind: l.logs.Name, Log: f.ID.Log, Name: f.ID.Name,
+				Lag: stats.Lag, Error: stats.Failure, Held: stats.Held, Paused: paused,
+			})
 		}
 	}
-	coldsort.Sort(list, func(a, b ConsumerStats) int {
+	coldsort.Sort(list, func(a, b ops.ConsumerStats) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Log, b.Log), cmp.Compare(a.Name, b.Name))
 	})
-	return list, nil
+	return list
 }

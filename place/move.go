@@ -11,11 +11,14 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // takeTime is how long a node waits for the one that has a process to let go of it. That one has lingerTime,
 // stopTime for the last replies, and leaveTime.
 const takeTime = lingerTime + leaveTime + 2*stopTime
+
+const _ = uint64(ops.MoveTimeout - 3*takeTime) // the caller of a move waits long enough
 
 // wish is somebody's word that a node is to take a process from the one that has it. next is that of somebody else.
 type wish struct {

@@ -13,19 +13,19 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { // they may get fields
-	banyan.RegisterCall[pauseJobs]("")
 	banyan.RegisterCast[pausesChanged]("")
 }
 
 // AllWork is the name to pass to [Remote.PauseJobs] to pause all jobs, posts, reminders and consumers. Calls and
 // casts are still handled. Resuming AllWork does not resume job types that were paused by name.
-const AllWork = "*"
+const AllWork = ops.AllWork
 
 // PauseJobs stops all nodes from starting jobs of the named type, until [Remote.ResumeJobs] is called. The name
 // may also be [AllWork], or "consumer/" followed by the name of a log consumer. An unknown name is an error.
@@ -33,46 +33,39 @@ const AllWork = "*"
 // Running work finishes, and new work can still be added. The pause is stored, so it survives restarts. A node
 // that misses the notification applies the pause within five seconds.
 func (r Remote) PauseJobs(ctx context.Context, name string) error {
-	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
-	return notStarted(err)
+	return r.ops.SetPaused(ctx, name, true)
 }
 
 // ResumeJobs resumes, on all nodes, the work that [Remote.PauseJobs] paused under the same name.
 func (r Remote) ResumeJobs(ctx context.Context, name string) error {
-	_, err := banyan.Call(ctx, r.at, pauseJobs{name, false})
-	return notStarted(err)
+	return r.ops.SetPaused(ctx, name, false)
 }
 
-type pauseJobs struct {
-	Job    string
-	Paused bool
-}
-
-func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+func (s *remoteServer) SetPaused(self *banyan.Self, job string, pause bool) (bool, error) {
 	p, o := s.p, s.p.office
 	if !o.polls {
 		return false, fmt.Errorf("place: node %s has no jobs", p.node.Name())
 	}
 	answerAside(self, func(ctx context.Context) (bool, error) {
 		paused, err := p.store.Paused(ctx)
-		if err == nil && !o.canPause(m.Job, paused) {
+		if err == nil && !o.canPause(job, paused) {
 			err = errors.New(`there is no such type: "banyan job ls" lists them`)
 		}
 		if err == nil {
-			err = p.store.SetPaused(ctx, m.Job, m.Paused)
+			err = p.store.SetPaused(ctx, job, pause)
 		}
 		if err != nil {
-			return false, fmt.Errorf("place: job %q: %w", m.Job, err)
+			return false, fmt.Errorf("place: job %q: %w", job, err)
 		}
-		logqueue.Of(p.node).Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
+		logqueue.Of(p.node).Info("job type paused or resumed", "job", job, "paused", pause)
 		o.pauses.changed()
 		for member := range p.cluster.Members() {
 			if !member.State.Over() && member.Name != p.node.Name() {
 				_ = banyan.Cast(banyan.NoWait(o.context), At(member.Name).at, pausesChanged{}) // see pausesValid
 			}
 		}
-		if m.Paused { // posts and reminders go by the old list until the new one is read
-			_ = o.pauses.confirm(ctx, m.Job) // the pause is stored, so a later read applies it
+		if pause { // posts and reminders go by the old list until the new one is read
+			_ = o.pauses.confirm(ctx, job) // the pause is stored, so a later read applies it
 		}
 		return true, nil
 	})
@@ -83,7 +76,7 @@ func (o *office) canPause(name string, paused []string) bool {
 	if kind, ok := strings.CutPrefix(name, placehook.RemindersOf); name == AllWork || ok && o.receivers[kind] != nil {
 		return true
 	}
-	return o.jobType(name) != nil || slices.ContainsFunc(o.jobStats(paused), func(j JobStats) bool { return j.Name == name })
+	return o.jobType(name) != nil || slices.ContainsFunc(o.jobStats(paused), func(j ops.JobStats) bool { return j.Name == name })
 }
 
 type pausesChanged struct{}

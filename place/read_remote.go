@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -22,7 +23,6 @@ func init() {
 	banyan.RegisterCall[pageQuery]("")
 	banyan.RegisterCall[countQuery]("")
 	banyan.RegisterCall[holderQuery]("")
-	banyan.RegisterError("place.invalid_entity_key", ErrInvalidEntityKey)
 	banyan.RegisterError("place.index_incomplete", ErrIndexIncomplete)
 }
 
@@ -117,6 +117,16 @@ func (r Remote) Keys(ctx context.Context, kind, prefix, after string) iter.Seq2[
 	}
 }
 
+func (s *remoteServer) Keys(self *banyan.Self, q ops.KeysQuery) ([]string, error) {
+	return answerFor(s, self, q.Kind, func(ctx context.Context, l *localKind) (keys []string, _ error) {
+		err := listAll(ctx, l, keysQuery(q.Prefix, q.After), func(p store.Position) bool {
+			keys = append(keys, p.Name)
+			return len(keys) < min(q.Limit, ops.MaxKeys)
+		})
+		return keys, err
+	})
+}
+
 type remoteKind struct {
 	Remote
 	name string
@@ -124,5 +134,5 @@ type remoteKind struct {
 
 func (r remoteKind) list(ctx context.Context, q store.Query) (store.Page, error) {
 	page, err := banyan.Call(ctx, r.at, pageQuery{r.name, q})
-	return page, notStarted(err)
+	return page, ops.NotStarted(err)
 }

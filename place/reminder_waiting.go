@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -24,7 +25,7 @@ type waitingReminders struct {
 }
 
 type waitingReminder struct {
-	Work
+	ops.Work
 	until time.Time // when it stops counting, since it may have been canceled or moved
 }
 
@@ -33,7 +34,7 @@ func (w *waitingReminders) note(a *activation, r store.Reminder, cause string, w
 	item := reminderItem(a.d.name, a.key, store.Address{}, r, time.Time{})
 	item.Named, _ = splitReminder(r)
 	item.Error = cause
-	listed := waitingReminder{describeWork(item, WorkWaiting), time.Now().Add(wait + retry.FirstBlockedPause)}
+	listed := waitingReminder{describeWork(item, ops.WorkWaiting), time.Now().Add(wait + retry.FirstBlockedPause)}
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -51,7 +52,7 @@ func (w *waitingReminders) forget(key string) {
 	delete(w.byKey, key)
 }
 
-func (w *waitingReminders) list() (list []Work) {
+func (w *waitingReminders) list() (list []ops.Work) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	now := time.Now()

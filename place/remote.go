@@ -4,33 +4,30 @@ package place
 
 import (
 	"context"
-	"errors"
-	"fmt"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // serverName is the registered name of the process that answers for a node's part in the placement.
-const serverName banyan.Atom = "banyan_place"
-
-func init() {
-	banyan.RegisterType[Placement]()
-	banyan.RegisterCall[listQuery]("banyan_place_list")
-	banyan.RegisterCall[moveQuery]("banyan_place_move")
-}
+const serverName = ops.PlaceFeature
 
 // Remote inspects and operates placed processes through one node, which may be the caller's own. Its methods need a
 // context that carries a node, as [banyan.Call] does. That node need not have called [Start].
-type Remote struct{ at banyan.Named[*remoteServer] }
+type Remote struct {
+	at  banyan.Named[*remoteServer]
+	ops ops.Place
+}
 
 // At returns the Remote that sends its requests to node.
-func At(node banyan.Atom) Remote { return Remote{banyan.At[*remoteServer](serverName, node)} }
+func At(node banyan.Atom) Remote {
+	return Remote{banyan.At[*remoteServer](serverName, node), ops.PlaceAt(node)}
+}
 
 // List returns the placement of the processes that the node has declared, as [Placer.List] does there. It returns
 // [ErrNotStarted] if the node has not called [Start].
 func (r Remote) List(ctx context.Context) ([]Placement, error) {
-	list, err := banyan.Call(ctx, r.at, listQuery{})
-	return list, notStarted(err)
+	return r.ops.Placements(ctx)
 }
 
 // Move moves a placed process to the node named to. name identifies a singleton, all children of a tree
@@ -44,35 +41,20 @@ func (r Remote) List(ctx context.Context) ([]Placement, error) {
 // about 100 seconds for a singleton. It returns [ErrNotSaved] if the process has moved but its latest changes were
 // lost.
 func (r Remote) Move(ctx context.Context, name string, to banyan.Atom) error {
-	_, err := banyan.Call(ctx, r.at, moveQuery{name, to}, banyan.Timeout(3*takeTime))
-	return notStarted(err)
+	return r.ops.Move(ctx, name, to)
 }
 
-func notStarted(err error) error {
-	if errors.Is(err, banyan.ErrNoProcess) {
-		return fmt.Errorf("%w: %w", ErrNotStarted, err)
-	}
-	return err
-}
-
-// remoteServer answers other nodes.
+// remoteServer answers other nodes, and operators.
 type remoteServer struct{ p *Placer }
 
-type listQuery struct{}
+var _ ops.PlaceBackend = (*remoteServer)(nil)
 
-// Call gives the list.
-func (listQuery) Call(s *remoteServer, _ *banyan.Self) ([]Placement, error) { return s.p.List(), nil }
+func (s *remoteServer) Placements() []Placement { return s.p.List() }
 
-type moveQuery struct {
-	Name string
-	To   banyan.Atom
-}
-
-// Call moves a process, and answers when it is there.
-func (m moveQuery) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+func (s *remoteServer) Move(self *banyan.Self, name string, to banyan.Atom) (bool, error) {
 	later := banyan.Defer[bool](self)
 	s.p.work.Go(func() {
-		if err := s.p.move(s.p.node.Context(s.p.life), m.Name, m.To); err != nil {
+		if err := s.p.move(s.p.node.Context(s.p.life), name, to); err != nil {
 			_ = later.Fail(err) // nobody may wait any more
 			return
 		}

@@ -7,6 +7,10 @@ package place
 import "github.com/banyan-go/banyan/internal/sentinel"
 
 func init() {
+	sentinel.Name("place.ErrInvalidEntityKey", ErrInvalidEntityKey)
+	sentinel.Name("place.ErrNoDeadLetter", ErrNoDeadLetter)
 	sentinel.Name("place.ErrNoReminders", ErrNoReminders)
+	sentinel.Name("place.ErrNotStarted", ErrNotStarted)
+	sentinel.Name("place.ErrNowhere", ErrNowhere)
 	sentinel.Name("place.ErrStale", ErrStale)
 }

@@ -11,12 +11,12 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { // they may get fields
 	banyan.RegisterCall[findQuery]("")
-	banyan.RegisterCall[duplicatesQuery]("")
 	banyan.RegisterError("place.taken", ErrTaken)
 	banyan.RegisterError("place.invalid_page", ErrInvalidPage)
 }
@@ -36,7 +36,7 @@ type UniqueIndex[V cmp.Ordered] struct{ x *index }
 // extra cost.
 //
 // When the index is added to an existing kind, stored entities keep their values. If several have the same value,
-// an alarm is raised, and [Remote.Duplicates] lists them. A turn that claims a value fails with
+// an alarm is raised, and "banyan entity duplicates" lists them. A turn that claims a value fails with
 // [ErrIndexIncomplete] while the index is being built, and while a node that does not declare the index holds
 // shards of the kind.
 //
@@ -122,25 +122,8 @@ func (m findQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 	})
 }
 
-// Duplicate describes a value of a [Unique] index that several entities share, because they stored it while the
-// index was not enforced. No other entity can claim the value. To resolve the conflict, change or delete all but
-// one of the entities.
-type Duplicate struct {
-	Index, Value string   // the name of the index, and the value as text
-	Keys         []string // the keys of the entities that have the value
-}
-
-// Duplicates returns up to 1,000 values that violate the [Unique] indexes of a kind. The node must have declared
-// the kind.
-func (r Remote) Duplicates(ctx context.Context, kind string) ([]Duplicate, error) {
-	list, err := banyan.Call(ctx, r.at, duplicatesQuery{kind})
-	return list, notStarted(err)
-}
-
-type duplicatesQuery struct{ Kind string }
-
-func (m duplicatesQuery) Call(s *remoteServer, self *banyan.Self) ([]Duplicate, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) ([]Duplicate, error) { return l.duplicates(ctx) })
+func (s *remoteServer) Duplicates(self *banyan.Self, kind string) ([]ops.Duplicate, error) {
+	return answerFor(s, self, kind, func(ctx context.Context, l *localKind) ([]ops.Duplicate, error) { return l.duplicates(ctx) })
 }
 
 func (l *localKind) hasUnique() bool { return slices.ContainsFunc(l.kind.d.indexes, (*index).unique) }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -47,7 +48,7 @@ func (internals) UniqueIndexes(ctx context.Context, p *Placer, kind string) (lis
 }
 
 // duplicates returns up to maxPageRows values that several entities have.
-func (l *localKind) duplicates(ctx context.Context) (list []Duplicate, _ error) {
+func (l *localKind) duplicates(ctx context.Context) (list []ops.Duplicate, _ error) {
 	if !l.hasUnique() {
 		return nil, nil
 	}
@@ -71,7 +72,7 @@ func (l *localKind) duplicates(ctx context.Context) (list []Duplicate, _ error) 
 
 // confirmDuplicates compares claims with the records. A claim also names entities that have given the value up, for up
 // to a day if a build without unique indexes has changed them.
-func (l *localKind) confirmDuplicates(ctx context.Context, claims []store.Claimed) (list []Duplicate, _ error) {
+func (l *localKind) confirmDuplicates(ctx context.Context, claims []store.Claimed) (list []ops.Duplicate, _ error) {
 	claims = slices.DeleteFunc(claims, func(c store.Claimed) bool { return l.kind.d.indexByID(c.Index) == nil })
 	var keys []string
 	for _, c := range claims {
@@ -91,7 +92,7 @@ func (l *localKind) confirmDuplicates(ctx context.Context, claims []store.Claime
 	}
 	for _, c := range claims {
 		x := l.kind.d.indexByID(c.Index)
-		d := Duplicate{Index: x.name, Value: x.show(c.Value)}
+		d := ops.Duplicate{Index: x.name, Value: x.show(c.Value)}
 		for _, o := range c.Owners {
 			if slices.Contains(entries[o.Key], c.IndexEntry) {
 				d.Keys = append(d.Keys, o.Key)

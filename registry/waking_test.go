@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -243,7 +244,7 @@ func TestConnectionDuringAttemptWakesJob(t *testing.T) {
 			t.Errorf("%d attempts have delivered %d commands", tried, delivered)
 		}
 		for node := range 3 {
-			jobs, err := place.At(c.Service(node).Node.Name()).Jobs(c.On(0))
+			jobs, err := ops.PlaceAt(c.Service(node).Node.Name()).Jobs(c.On(0))
 			if err != nil || len(jobs) != 1 || jobs[0].Waiting != 0 {
 				t.Errorf("node %d reports %+v: %v", node, jobs, err)
 			}

@@ -98,6 +98,7 @@ func newPoolServer(self *banyan.Self, c poolConfig) (*PoolServer, error) {
 	if c.nodes == nil {
 		c.nodes = Links(self.Node())
 	}
+	registerOps(self.Node())
 	p := &PoolServer{
 		cfg: c, node: self.Node(), slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
 		leaving: map[banyan.PID]dismissal{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]nodeFailure{},

@@ -12,25 +12,17 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
-// RouterInfo describes a router. See [Routers].
-type RouterInfo struct {
-	Name    string // the name set by [Named], or else a description of its targets
-	Kind    string // the state type of the target servers
-	Policy  string
-	Stats   Stats
-	Targets []TargetInfo // as of the router's last lookup; empty before its first message
-}
-
-// Named returns an option that sets the name under which a router appears in [Routers], the observer and the
-// banyan command.
+// Named returns an option that sets the name under which a router appears in the observer and the banyan
+// command.
 func Named(name string) Option { return option(func(c *config) { c.name = name }) }
 
-// Routers returns the routers of node n, in descending order of messages sent. A router is listed until it is
+// routersOf returns the routers of node n, in descending order of messages sent. A router is listed until it is
 // garbage collected. A program tracks up to 1,000 routers at a time; others is the number of further routers,
 // counted across all nodes of the program.
-func Routers(n *banyan.Node) (list []RouterInfo, others int) {
+func routersOf(n *banyan.Node) (list []ops.Router, others int) {
 	made.mu.Lock()
 	all := make([]listed, 0, len(made.routers))
 	for _, r := range made.routers {
@@ -43,14 +35,14 @@ func Routers(n *banyan.Node) (list []RouterInfo, others int) {
 			list = append(list, i)
 		}
 	}
-	coldsort.Sort(list, func(a, b RouterInfo) int {
-		return cmp.Or(cmp.Compare(b.Stats.Sent, a.Stats.Sent), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
+	coldsort.Sort(list, func(a, b ops.Router) int {
+		return cmp.Or(cmp.Compare(b.Sent, a.Sent), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 	})
 	return list, others
 }
 
 // listed looks at a router; false if it is gone, or another node's.
-type listed func(*banyan.Node) (RouterInfo, bool)
+type listed func(*banyan.Node) (ops.Router, bool)
 
 // made are the routers that exist. It keeps none of them alive.
 var made struct {
@@ -64,6 +56,7 @@ const maxListed = 1000
 
 // listRouter makes a router known until it is garbage.
 func listRouter[S any](r *Router[S]) {
+	registerOps(r.node)
 	p := weak.Make(r)
 	made.mu.Lock()
 	defer made.mu.Unlock()
@@ -80,11 +73,11 @@ func listRouter[S any](r *Router[S]) {
 	if made.routers == nil {
 		made.routers = map[uint64]listed{}
 	}
-	made.routers[made.last] = func(n *banyan.Node) (RouterInfo, bool) {
+	made.routers[made.last] = func(n *banyan.Node) (ops.Router, bool) {
 		if r := p.Value(); r != nil && r.node == n {
 			return r.info(), true
 		}
-		return RouterInfo{}, false
+		return ops.Router{}, false
 	}
 	runtime.AddCleanup(r, func(id uint64) {
 		made.mu.Lock()
@@ -93,12 +86,13 @@ func listRouter[S any](r *Router[S]) {
 	}, made.last)
 }
 
-func (r *Router[S]) info() RouterInfo {
-	i := RouterInfo{Name: r.cfg.name, Kind: reflect.TypeFor[S]().String(), Policy: Policy(r.cfg.balance.Policy).String(), Stats: r.Stats(), Targets: r.Targets()}
-	if i.Name == "" {
-		if of, ok := r.of.(fmt.Stringer); ok {
-			i.Name = of.String()
-		}
+func (r *Router[S]) info() ops.Router {
+	name := r.cfg.name
+	if of, ok := r.of.(fmt.Stringer); ok && name == "" {
+		name = of.String()
 	}
+	i := describeRouter(r.Stats(), r.Targets())
+	i.Node, i.Name = r.node.Name(), name
+	i.Kind, i.Policy = reflect.TypeFor[S]().String(), Policy(r.cfg.balance.Policy).String()
 	return i
 }

@@ -23,7 +23,7 @@ func TestRoutersAreListedWhileTheyLive(t *testing.T) {
 	}
 	for end := time.Now().Add(10 * time.Second); ; runtime.Gosched() {
 		runtime.GC()
-		list, uncounted := Routers(n)
+		list, uncounted := routersOf(n)
 		if len(list) == 1 && uncounted == 0 {
 			if list[0].Name != "kept" || list[0].Kind != "int" || list[0].Policy != RoundRobin.String() {
 				t.Errorf("%+v", list[0])

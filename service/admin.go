@@ -13,10 +13,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/observer"
 )
@@ -95,8 +93,8 @@ func (c *config) checkAdminRole() error {
 // needs the secret of the observer.
 func (s *Service) adminHandler(pages *observer.Observer, users []observer.User) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
-	scrape := metrics.Handler(s.Node, metrics.Options{Storage: storage.New(s.Node)})
+	mux.Handle("/health/", s.probes())
+	scrape := metrics.Handler(s.Node, metrics.Options{})
 	secret := `the secret that "banyan observer --secret" prints`
 	if len(users) > 0 {
 		secret = "a secret from the file of -admin-auth"

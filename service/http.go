@@ -19,7 +19,6 @@ import (
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
@@ -66,7 +65,7 @@ func (s *Service) warnUnfinished(handlers int64) {
 // handler serves the health endpoints, and the routes once the service is ready.
 func (s *Service) handler(l httpserve.Limits) http.Handler {
 	mux, recorder, counts := http.NewServeMux(), latency.Of(s.Node), live.Of(s.Node)
-	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
+	mux.Handle("/health/", s.probes())
 	mux.Handle("/", s.countResponses(func(w http.ResponseWriter, r *http.Request) {
 		if httpserve.IsSurplus(r) {
 			Answer(w, nil, errTooManyConnections)
@@ -98,8 +97,14 @@ func (s *Service) handler(l httpserve.Limits) http.Handler {
 	return withRouteHints(withLimits(mux, l), s.Node.Name())
 }
 
+// probes returns the node's one handler of health checks, so that the observer runs them once.
+func (s *Service) probes() http.Handler {
+	s.probesOnce.Do(func() { s.probesHandler = health.Handler(s.Node, s.healthOptions()) })
+	return s.probesHandler
+}
+
 func (s *Service) healthOptions() health.Options {
-	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
+	return health.Options{Cluster: true, Checks: []func(context.Context) error{
 		func(context.Context) error {
 			if what := s.waiting.Load(); !s.ready.Load() && what != nil {
 				return errors.New("the service is starting: it is waiting for " + *what + dbHooks.Awaited(s.Node))

@@ -51,7 +51,7 @@ func (in *instance) startProcesses(ctx context.Context) (err error) {
 		return err
 	}
 	in.stops = append(in.stops, func() error { s.Placer.Close(); return nil })
-	return s.serveWorkflows(ctx)
+	return nil
 }
 
 // before runs the function of a Before option and watches what it has started.

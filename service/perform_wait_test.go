@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/internal/gateway"
@@ -37,7 +38,7 @@ func TestJobsWithoutAWorkerAreVisible(t *testing.T) {
 		}
 		c.Pass(time.Minute + 3*time.Second)
 
-		stats, err := place.At(node.Name()).Jobs(c.On(0))
+		stats, err := ops.PlaceAt(node.Name()).Jobs(c.On(0))
 		if err != nil || len(stats) != 1 || stats[0].Waiting != 3 || stats[0].Running != 0 || stats[0].Oldest < time.Minute {
 			t.Errorf("got %+v, %v", stats, err)
 		}

@@ -6,8 +6,6 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/internal/workflowops/backend"
 	"github.com/banyan-go/banyan/pg"
 )
 
@@ -20,12 +18,4 @@ func keepRunning(node *banyan.Node, name banyan.Atom, start func() (banyan.PID, 
 // startScope starts a scope of process groups. After a restart the node's processes must join again, as in OTP.
 func startScope(node *banyan.Node, scope pg.Scope) error {
 	return keepRunning(node, banyan.Atom(scope), func() (banyan.PID, error) { return pg.Start(node, scope) })
-}
-
-// serveWorkflows answers "banyan workflow" and the observer, if the service has workflows.
-func (s *Service) serveWorkflows(ctx context.Context) error {
-	if !backend.Declared(ctx) {
-		return nil
-	}
-	return workflowops.Serve(s.Node, backend.Runs{})
 }

@@ -28,7 +28,6 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/servicehook"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/service/internal/backups"
@@ -75,7 +74,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.connections.Watch(monitor)
 	nodelocal.Set(s.Node, s.connections) // a boot.HTTP child shares the limit
 
-	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users, Local: adminRoles[c.adminRole]}
+	view := observer.Options{Title: name, Users: users, Local: adminRoles[c.adminRole]}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpserve.Limits{MaxBody: 1 << 20, StallTimeout: httpserve.HeaderTimeout, IdleTimeout: time.Minute}

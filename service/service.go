@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -44,20 +45,24 @@ type Service struct {
 	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
 	RPC *rpc.Server
 
-	admission     admission.Control
-	connections   *httpserve.Connections // nil in package servicetest
-	handlers      httpserve.Handlers     // of HTTP that have not returned
-	tcpHandlers   httpserve.Handlers
-	alarms        alarms.Set
-	stats         servicehook.Stats
-	ready         atomic.Bool
-	waiting       atomic.Pointer[string] // what the start is waiting for
-	routes        http.Handler           // of HTTP; set before ready
-	ending        chan struct{}          // closed when the service is asked to stop
-	streams       httpserve.Streams
-	drainTime     time.Duration // of -drain
-	queueTimeout  time.Duration
-	proxied       atomic.Bool // a request has come through the proxy of the manual
+	admission    admission.Control
+	connections  *httpserve.Connections // nil in package servicetest
+	handlers     httpserve.Handlers     // of HTTP that have not returned
+	tcpHandlers  httpserve.Handlers
+	alarms       alarms.Set
+	stats        servicehook.Stats
+	ready        atomic.Bool
+	waiting      atomic.Pointer[string] // what the start is waiting for
+	routes       http.Handler           // of HTTP; set before ready
+	ending       chan struct{}          // closed when the service is asked to stop
+	streams      httpserve.Streams
+	drainTime    time.Duration // of -drain
+	queueTimeout time.Duration
+	proxied      atomic.Bool // a request has come through the proxy of the manual
+
+	probesOnce    sync.Once
+	probesHandler http.Handler
+
 	drainTimedOut atomic.Bool
 	gateway       atomic.Pointer[gateway.Gateway] // nil without -erlang
 }

@@ -152,8 +152,9 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 		text += fmt.Sprintf(", the oldest for %s or more", waited.Round(time.Second))
 	}
 	return append(list, Reading{Kind: LongQueue, On: name(s), PID: s.PID, Text: text, processType: s.Kind,
-		Over:   long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
-		Advice: "Messages arrive faster than the process handles them. Check what it is doing, and which processes send to it."})
+		Over: long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
+		Advice: "Messages arrive faster than the process handles them. " +
+			`Check what it is doing, and which processes send the most: "banyan ps --sort out".`})
 }
 
 // track notes in running how long a server has been at its work. It is false for one that is not tracked.

@@ -5,79 +5,78 @@ package workflow
 import (
 	"context"
 	"strconv"
-	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // This file has what the command and the observer show of a run in addition to its Info.
 
-type runDetails struct {
-	Info          Info
-	Input, Result storedValue
-	Steps         []stepDetails // one for each of Info.Steps
-	Unread        []unreadSignal
-}
-
-type stepDetails struct {
-	Queued   time.Time
-	Waited   waitDetails
-	Attempts []attemptDetails
-	// Omitted counts the attempts that are missing after the first.
-	Omitted       int
-	Signal        string // the one that the step has received
-	Input, Result storedValue
-}
-
-type waitDetails struct {
-	Limit             string // "" for none
-	Started, Finished time.Time
-}
-
-type attemptDetails struct {
-	Started, Finished time.Time
-	State             string // running, done, failed or interrupted
-	Error             string
-}
-
-type unreadSignal struct {
-	Name  string
-	Value storedValue
-}
-
-// storedValue is an encoded value of the program. It is empty if there is none.
-type storedValue []byte
-
-// JSON renders the value without its type, which this build may no longer have. It returns nil for no value.
-func (v storedValue) JSON() []byte {
-	if len(v) == 0 {
-		return nil
-	}
-	if text := codec.JSON(v); text != nil {
-		return text
-	}
-	return strconv.AppendQuote(nil, "(the stored value cannot be shown as JSON)")
-}
-
-// Details is Ref.Get with attempts and values. The caller must guard the values as it does the states of entities.
-func (internals) Details(ctx context.Context, r Ref) (runDetails, error) {
-	s, err := r.peek(ctx)
+func (opsBackend) Get(ctx context.Context, name string, withValues bool) (ops.Run, error) {
+	ref := refOf(name)
+	s, err := ref.peek(ctx)
 	if err != nil {
-		return runDetails{}, err
+		return ops.Run{}, forOperator(err)
 	}
-	d := runDetails{Info: s.info(r), Input: s.Input, Result: s.Outcome.Value}
-	for _, step := range d.Info.Steps {
+	info := s.info(ref)
+	run := summaryOf(info)
+	run.Paused = run.Finished.IsZero() && ops.IsPaused(jobTypes(ctx), jobName(ref.Workflow))
+	for _, step := range info.Steps {
 		e, _ := s.Steps.Get(step.Name)
-		d.Steps = append(d.Steps, e.details())
+		run.Steps = append(run.Steps, e.details(step))
+	}
+	addChildProblems(ctx, run.Steps)
+	if withValues {
+		run.Values = s.values(info.Steps)
+	}
+	return run, nil
+}
+
+func (s *state) values(steps []StepInfo) *ops.Values {
+	v := &ops.Values{Input: shownValue(s.Input), Result: shownValue(s.Outcome.Value)}
+	for _, step := range steps {
+		e, _ := s.Steps.Get(step.Name)
+		v.Steps = append(v.Steps, ops.StepValues{Name: step.Name, Input: shownValue(e.Input), Result: shownValue(e.Outcome.Value)})
 	}
 	for _, m := range s.Signals {
-		d.Unread = append(d.Unread, unreadSignal{m.Name, m.Value})
+		v.Unread = append(v.Unread, ops.Signal{Name: m.Name, Value: shownValue(m.Value)})
 	}
-	return d, nil
+	v.Cut()
+	return v
 }
 
-func (e entry) details() stepDetails {
-	d := stepDetails{Omitted: e.Omitted, Signal: e.Chosen, Input: e.Input, Result: e.Outcome.Value}
+// shownValue renders a stored value without its type, which this build may no longer have.
+func shownValue(stored []byte) ops.Value {
+	if len(stored) == 0 {
+		return ops.Value{}
+	}
+	if text := codec.JSON(stored); text != nil {
+		return ops.ValueOf(text)
+	}
+	return ops.ValueOf(strconv.AppendQuote(nil, "(the stored value cannot be shown as JSON)"))
+}
+
+const maxCheckedChildren = 10
+
+// addChildProblems explains why a run does not continue: its own state does not say that a child is parked.
+func addChildProblems(ctx context.Context, steps []ops.Step) {
+	checked := 0
+	for i, s := range steps {
+		if s.Child == "" || !s.Finished.IsZero() || checked == maxCheckedChildren {
+			continue
+		}
+		checked++
+		child, _ := refOf(s.Child).Get(ctx) // it may not have started yet
+		steps[i].ChildProblem = child.Problem
+	}
+}
+
+func (e entry) details(s StepInfo) ops.Step {
+	d := ops.Step{
+		Name: s.Name, Kind: s.Kind, State: s.State, Started: s.Started, Finished: s.Finished, Due: s.Due,
+		Failures: s.Failures, Error: s.Error, InDoubt: s.InDoubt, Child: nameOfRun(s.Child), Limit: s.Limit,
+		OmittedAttempts: e.Omitted, Signal: e.Chosen,
+	}
 	if e.Kind == kindSignal && e.State == stepDone {
 		d.Signal = e.To
 	}
@@ -85,19 +84,19 @@ func (e entry) details() stepDetails {
 		d.Queued = timeOf(e.Queued)
 	}
 	if w := e.Waited; w != nil {
-		d.Waited = waitDetails{w.Limit, timeOf(w.From), timeOf(w.To)}
+		d.Waited = ops.LimitWait{Limit: w.Limit, Started: timeOf(w.From), Finished: timeOf(w.To)}
 	}
 	for _, past := range e.Past {
-		state := "failed"
+		a := ops.Attempt{Started: timeOf(past.Began), Finished: timeOf(past.Ended), State: "failed", Error: past.Error}
 		if past.Ended == 0 {
-			state = "interrupted"
+			a.State = "interrupted"
 		}
-		d.Attempts = append(d.Attempts, attemptDetails{timeOf(past.Began), timeOf(past.Ended), state, past.Error})
+		d.Attempts = append(d.Attempts, a)
 	}
 	if e.Began == 0 {
 		return d
 	}
-	last := attemptDetails{Started: timeOf(e.Began), State: "interrupted"}
+	last := ops.Attempt{Started: timeOf(e.Began), State: "interrupted"}
 	if e.State == stepRunning || e.State == stepDone {
 		last.State = string(e.State)
 		last.Finished = timeOf(e.Finished)

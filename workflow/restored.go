@@ -24,9 +24,9 @@ const (
 	recheckTimeout = 10 * time.Second
 )
 
-// RecheckParked scans one page of the parked runs, and makes those that may have lost a signal read the acceptance now.
+// recheckParked scans one page of the parked runs, and makes those that may have lost a signal read the acceptance now.
 // It returns one result for each of them. cursor and next are as in List.
-func (internals) RecheckParked(ctx context.Context, cursor string) (results []error, next string, _ error) {
+func recheckParked(ctx context.Context, cursor string) (results []error, next string, _ error) {
 	rows, next, err := byStatus.Page(ctx, cursor, recheckPage, Parked)
 	if err != nil {
 		return nil, "", err

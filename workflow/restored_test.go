@@ -11,9 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -35,7 +36,7 @@ func acceptTimeouts(t *testing.T, c *servicetest.Cluster, wantContinued int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(c.On(0), 10*time.Minute)
 	defer cancel()
-	got, err := workflowops.Client{Nodes: []string{string(c.Service(0).Node.Name())}}.AcceptTimeouts(ctx)
+	got, err := ops.Workflows{Nodes: []banyan.Atom{c.Service(0).Node.Name()}}.AcceptTimeouts(ctx)
 	if err != nil || got.Continued != wantContinued {
 		t.Fatalf("got %+v, %v; want %d runs continued", got, err, wantContinued)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -74,7 +74,7 @@ func TestStoredLimitsContinue(t *testing.T) {
 		ctx := c.On(0)
 		for i := range runs {
 			expectResult(t, ctx, flow, strconv.Itoa(i), true, nil)
-			d, err := friend.Of[workflow.Option]().Details(ctx, flow.Of(strconv.Itoa(i)))
+			d, err := ops.Workflows{Nodes: []banyan.Atom{""}}.Get(ctx, flow.Of(strconv.Itoa(i)).String())
 			must(t, err)
 			if first := d.Steps[0].Attempts[0]; first.Error != errBroke.Error() {
 				t.Errorf("the first attempt of run %d is %+v", i, first)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -27,7 +28,8 @@ var topLevel = place.IndexBy("top_level",
 	place.Asc(func(s *state) Status { return s.Status }),
 	place.Desc(func(s *state) int64 { return s.Started }))
 
-var runs = place.Entities("banyan_workflow", newState, place.Idle(2*time.Second), byStatus, topLevel)
+var runs = place.Entities("banyan_workflow", newState, place.Idle(2*time.Second), byStatus, topLevel,
+	placeHooks.Companion(ops.WorkflowServer(opsBackend{})))
 
 func newState(context.Context, *banyan.Self) (*state, error) { return &state{}, nil }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/workflow"
@@ -154,7 +155,7 @@ func TestSignalsTimeoutsAndExpiry(t *testing.T) {
 		must(t, sum.Start(client, "a", 3), sum.Start(c.On(1), "a", 3), sum.Start(ctx, "late", 1))
 		expectStatus(t, c, a, workflow.Waiting, "")
 		c.Pass(47 * time.Hour)
-		entities, err := place.At(c.Service(0).Node.Name()).AllEntities(ctx, 0)
+		entities, err := ops.PlaceAt(c.Service(0).Node.Name()).AllEntities(ctx, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

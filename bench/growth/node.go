@@ -20,6 +20,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/postgres"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -125,7 +126,7 @@ func cpuMicroseconds(*http.Request) (int, error) {
 }
 
 func countShards(r *http.Request) (shards int, _ error) {
-	list, err := place.At("").Entities(r.Context(), 0)
+	list, err := ops.PlaceAt("").Entities(r.Context(), 0)
 	for _, k := range list {
 		if strings.HasPrefix(k.Kind, "user") {
 			shards += k.Shards
@@ -135,7 +136,7 @@ func countShards(r *http.Request) (shards int, _ error) {
 }
 
 func countJobs(r *http.Request) (jobs int, _ error) {
-	list, err := place.At("").Jobs(r.Context())
+	list, err := ops.PlaceAt("").Jobs(r.Context())
 	for _, j := range list {
 		jobs += j.Waiting + j.Running
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/erltest"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/place"
 )
@@ -61,7 +60,7 @@ func TestAudit(t *testing.T) {
 
 	users := []observer.User{{Name: "first-operator", Secret: "0123456789abcdef", Role: observer.Operator},
 		{Name: "second-operator", Secret: "fedcba9876543210", Role: observer.Operator}}
-	pages := observer.New(n.nodes[n.name], observer.Options{Users: users, Storage: storage.New(n.nodes[n.name])})
+	pages := observer.New(n.nodes[n.name], observer.Options{Users: users})
 	for _, u := range users {
 		request := httptest.NewRequest("GET", "/entity?kind=wallet&key=bob", nil)
 		request.Header.Set("Authorization", "Bearer "+u.Secret)

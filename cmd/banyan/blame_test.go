@@ -13,8 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/introspect"
 )
 
 // A wrong name of a node is not found. It does not look as if the asked node were down.
@@ -46,7 +46,7 @@ func TestSilentMemberIsNamed(t *testing.T) {
 	nodes := newTestCluster(t, "a@127.0.0.1", "b@127.0.0.1")
 	k := connection{node: "a@127.0.0.1", cookieFile: nodes.cookie, epmdPort: nodes.port, timeout: time.Minute}
 	for _, why := range []error{banyan.ErrNoConnection, banyan.ErrTimeout} {
-		err := k.look(t.Context(), nil, func(ctx context.Context, v introspect.View) error {
+		err := k.look(t.Context(), nil, func(ctx context.Context, v ops.View) error {
 			return about(ctx, v, "b@127.0.0.1", func() error { return why })
 		})
 		if exitCode(err) != exitUnreachable || !strings.HasPrefix(fmt.Sprint(err), "b@127.0.0.1 does not respond to a@127.0.0.1") {
@@ -69,7 +69,7 @@ func TestSafeNamesWhoIsNotReached(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unlisted.Stop(context.Background()) })
-	if _, err := introspect.Through(n.Name()).Names(unlisted.Context(t.Context())); err != nil { // makes the link
+	if _, err := ops.Through(n.Name()).Names(unlisted.Context(t.Context())); err != nil { // makes the link
 		t.Fatal(err)
 	}
 	said := try(t, exitUnreachable, "", flags, "node", "safe", "unlisted@127.0.0.1")

@@ -9,12 +9,14 @@ import (
 	"math/big"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/plaintext"
+
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/rpc"
 )
 
@@ -59,7 +61,7 @@ Exit codes: 0 success, 1 the function failed, 2 invalid usage, 4 unreachable or 
 				if err != nil {
 					return explain(node, err)
 				}
-				_, err = fmt.Fprintln(c.OutOrStdout(), printableLines(introspect.Text(v)))
+				_, err = fmt.Fprintln(c.OutOrStdout(), plaintext.Of(ops.Text(v)))
 				return err
 			})
 		},

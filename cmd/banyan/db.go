@@ -217,21 +217,26 @@ func dbTablesCommand() *cobra.Command {
 		Use: "tables", Aliases: []string{"ls"}, Short: "List the tables of the database", Args: cobra.NoArgs,
 		Long: `Tables lists each table with its key and value types, its storage, and its current and desired
 number of copies. 0 copies means that part of the table has no leader. If an in-memory table lost
-rows because too many nodes stopped at once, the time of the loss is shown.`,
+rows because too many nodes stopped at once, the time of the loss is shown. -o wide and -o json
+add the indexes.`,
 		Example: "  banyan db tables --node shop@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
-				list, err := i.Tables(ctx)
+			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
+				list, err := db.At(node).Tables(ctx)
 				if err != nil {
-					return err
+					return explainDB(node, err)
+				}
+				indexes, err := indexesByTable(ctx, node)
+				if err != nil {
+					return explainDB(node, err)
 				}
 				r := rows[dbTable]{narrow: 6, name: func(t dbTable) string { return printable(t.Name) },
-					head: []string{"NAME", "KEY", "VALUE", "PARTITION", "STORAGE", "COPIES", "LOST"},
+					head: []string{"NAME", "KEY", "VALUE", "PARTITION", "STORAGE", "COPIES", "LOST", "INDEXES"},
 					cols: func(t dbTable) []string {
-						return []string{printable(t.Name), t.Key, t.Value, t.Partition, t.Storage, fmt.Sprintf("%d/%s", t.Present, t.Copies), t.LostAt}
+						return []string{printable(t.Name), t.Key, t.Value, t.Partition, t.Storage, fmt.Sprintf("%d/%s", t.Present, t.Copies), t.LostAt, strings.Join(t.Indexes, ", ")}
 					}}
 				for _, t := range list {
-					x := dbTable{Name: t.Name, Key: t.Key, Value: t.Value, Partition: t.Partition, Storage: t.Storage.String(), Copies: fmt.Sprint(t.Copies), Present: t.Present, Lost: t.Lost}
+					x := dbTable{Name: t.Name, Key: t.Key, Value: t.Value, Partition: t.Partition, Storage: t.Storage.String(), Copies: fmt.Sprint(t.Copies), Present: t.Present, Lost: t.Lost, Indexes: indexes[t.Name]}
 					if t.Copies == db.Everywhere {
 						x.Copies = "all"
 					}
@@ -260,6 +265,8 @@ type dbTable struct {
 	Present   int    `json:"present"`
 	Lost      int    `json:"lost,omitempty"`
 	LostAt    string `json:"lost_at,omitempty"`
+
+	Indexes []string `json:"indexes,omitempty"`
 }
 
 // staleFlag is for when there is no majority.

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -72,7 +73,7 @@ has no sender. -o wide and -o json show the whole error, and the first 4 KiB of 
 }
 
 func deadRetryCommand() *cobra.Command {
-	return resolution{do: place.Remote.RetryDeadLetter, done: "retried"}.command(&cobra.Command{
+	return resolution{do: ops.Place.RetryDeadLetter, done: "retried"}.command(&cobra.Command{
 		Use: "retry {ID... | --all}", Short: "Send dead posts and run dead jobs again",
 		Long: `Retry puts dead letters back into the outbox, with a new set of attempts. It does not wait for the outcome: one
 that keeps failing returns to the list. A job keeps its id. A post arrives after those that were delivered meanwhile.
@@ -85,7 +86,7 @@ receiver are retried oldest first.`,
 }
 
 func deadDiscardCommand() *cobra.Command {
-	return resolution{do: place.Remote.DiscardDeadLetter, done: "discarded", final: true}.command(&cobra.Command{
+	return resolution{do: ops.Place.DiscardDeadLetter, done: "discarded", final: true}.command(&cobra.Command{
 		Use: "discard {ID... | --all --confirm}", Short: "Delete dead letters",
 		Long: `Discard deletes dead letters permanently: the posts are never delivered, and the jobs do not run again.
 
@@ -96,7 +97,7 @@ func deadDiscardCommand() *cobra.Command {
 }
 
 // workFilter selects dead letters or pending work. The zero value selects all.
-type workFilter entityview.Filter
+type workFilter ops.WorkFilter
 
 func (w *workFilter) flags(c *cobra.Command, k *connection) {
 	c.Flags().StringVar(&w.Name, "name", "", "select only the message or job with this name, as it is listed")
@@ -118,16 +119,12 @@ func (w *workFilter) check(c *cobra.Command) error {
 }
 
 // letters returns the selected dead letters, oldest first.
-func (w *workFilter) letters(ctx context.Context, node banyan.Atom) (list []place.DeadLetter, _ error) {
-	for l, err := range place.At(node).DeadLetters(ctx) {
-		if err != nil {
-			return nil, entityError(node, err)
-		}
-		if (place.WorkFilter{Name: w.Name, From: w.From, Error: w.Error}).Matches(l) {
-			list = append(list, l)
-		}
+func (w *workFilter) letters(ctx context.Context, node banyan.Atom) ([]ops.DeadLetter, error) {
+	list, err := ops.PlaceAt(node).FindDeadLetters(ctx, ops.WorkFilter(*w), math.MaxInt)
+	if err != nil {
+		return nil, entityError(node, err)
 	}
-	coldsort.Sort(list, func(a, b place.DeadLetter) int {
+	coldsort.Sort(list, func(a, b ops.DeadLetter) int {
 		return cmp.Or(a.Failed.Compare(b.Failed), cmp.Compare(a.ID, b.ID))
 	})
 	return list, nil
@@ -135,7 +132,7 @@ func (w *workFilter) letters(ctx context.Context, node banyan.Atom) (list []plac
 
 // resolution is what retry and discard differ in.
 type resolution struct {
-	do    func(place.Remote, context.Context, string) error
+	do    func(ops.Place, context.Context, string) error
 	done  string
 	final bool // it cannot be undone, so --all needs --confirm
 }
@@ -189,13 +186,9 @@ func (r resolution) applyAll(ctx context.Context, node banyan.Atom, filter workF
 	if err != nil {
 		return nil, err
 	}
-	routes := make([]entityview.DeadLetter, len(list))
-	for i, l := range list {
-		routes[i] = entityview.DeadLetter{From: l.From, To: l.To}
-	}
 	resolved, refused := make([]resolvedJSON, len(list)), make([]error, len(list))
-	err = entityview.ResolveAll(ctx, routes, !r.final, func(i int) error {
-		err := r.do(place.At(node), ctx, list[i].ID)
+	err = ops.ResolveAll(ctx, list, !r.final, func(i int) error {
+		err := r.do(ops.PlaceAt(node), ctx, list[i].ID)
 		if err == nil {
 			resolved[i] = resolvedJSON{list[i].ID, r.done}
 		} else if errors.Is(err, place.ErrNoDeadLetter) {
@@ -215,7 +208,7 @@ func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string) (
 	var resolved []resolvedJSON
 	var missing error
 	for _, id := range ids {
-		switch err := r.do(place.At(node), ctx, id); {
+		switch err := r.do(ops.PlaceAt(node), ctx, id); {
 		case err == nil:
 			resolved = append(resolved, resolvedJSON{id, r.done})
 		case !errors.Is(err, place.ErrNoDeadLetter):
@@ -252,7 +245,7 @@ func errorColumn(text string, f format) string {
 	return text
 }
 
-func printLetters(list []place.DeadLetter, out io.Writer, f format) error {
+func printLetters(list []ops.DeadLetter, out io.Writer, f format) error {
 	now := time.Now()
 	r := rows[letterJSON]{narrow: 7, name: func(l letterJSON) string { return l.ID },
 		head: []string{"ID", "NAME", "FROM", "TO", "ATTEMPTS", "AGE", "ERROR", "PAYLOAD"},

@@ -14,8 +14,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/place"
 )
@@ -134,7 +134,7 @@ func TestDeadLetters(t *testing.T) {
 		t.Errorf("left = %+v, want only %s", left, all[2].ID)
 	}
 
-	scrape := metrics.Handler(k.nodes[name], metrics.Options{Storage: storage.New(k.nodes[name])})
+	scrape := metrics.Handler(k.nodes[name], metrics.Options{})
 	for _, line := range []string{"banyan_dead_letters 1", `banyan_outbox_completed_total{type="job"} 1`, "banyan_outbox_failures_total 9"} {
 		eventually(line, func() bool {
 			w := httptest.NewRecorder()
@@ -142,7 +142,7 @@ func TestDeadLetters(t *testing.T) {
 			return strings.Contains(w.Body.String(), "\n"+line+"\n")
 		})
 	}
-	if stats, err := place.At(name).Outbox(ctx); err != nil || stats.Ran != 1 {
+	if stats, err := ops.PlaceAt(name).Outbox(ctx); err != nil || stats.Ran != 1 {
 		t.Errorf("Outbox = %+v, %v; want one job that ran", stats, err)
 	}
 }

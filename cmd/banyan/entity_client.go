@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -59,9 +60,19 @@ func (k *connection) withKind(c *cobra.Command, kind string, do func(context.Con
 	})
 }
 
-// request runs a read or Remote.Set. It waits for a database server that is down only if the command has made
-// progress, or has other nodes to try.
-func (c *kindClient) request(ctx context.Context, do func(context.Context, place.Remote) error) (err error) {
+// inspect is request for a call of package ops.
+func (c *kindClient) inspect(ctx context.Context, do func(context.Context, ops.Place) error) error {
+	return c.onNode(ctx, func(ctx context.Context, node banyan.Atom) error { return do(ctx, ops.PlaceAt(node)) })
+}
+
+// request runs a read or Remote.Set.
+func (c *kindClient) request(ctx context.Context, do func(context.Context, place.Remote) error) error {
+	return c.onNode(ctx, func(ctx context.Context, node banyan.Atom) error { return do(ctx, place.At(node)) })
+}
+
+// onNode runs a request. It waits for a database server that is down only if the command has made progress, or has
+// other nodes to try.
+func (c *kindClient) onNode(ctx context.Context, do func(context.Context, banyan.Atom) error) (err error) {
 	if c.begun.Load() || len(c.nodes) > 1 {
 		err = c.retry(ctx, do)
 	} else {
@@ -72,14 +83,14 @@ func (c *kindClient) request(ctx context.Context, do func(context.Context, place
 }
 
 // retry repeats a request on the next node after a temporary error, with exponential backoff.
-func (c *kindClient) retry(parent context.Context, do func(context.Context, place.Remote) error) error {
+func (c *kindClient) retry(parent context.Context, do func(context.Context, banyan.Atom) error) error {
 	ctx, cancel := context.WithTimeout(parent, c.timeout)
 	defer cancel()
 	id := rand.Uint64()
 	for delay := firstRetryDelay; ; delay = min(2*delay, lastRetryDelay) {
 		i := c.current.Load()
 		node := c.nodes[i]
-		err := do(turn.WithAttempt(ctx, turn.Attempt{ID: id, Resent: delay > firstRetryDelay}), place.At(node))
+		err := do(turn.WithAttempt(ctx, turn.Attempt{ID: id, Resent: delay > firstRetryDelay}), node)
 		if err == nil || errors.Is(err, place.ErrNowhere) {
 			c.answered.Store(true)
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func entityConsumersCommand() *cobra.Command {
@@ -26,8 +26,8 @@ A consumer is paused and resumed as the job type consumer/NAME. An entry that ke
 type: "banyan dead retry" tries it again, and "banyan dead discard" skips it.`,
 		Example: "  banyan entity consumers --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
-				list, silent := s.Consumers(ctx, nodes)
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, nodes ops.Places) error {
+				list, silent := nodes.Consumers(ctx)
 				return printPartial(nodes, silent, func() error { return consumerTable(list, f).print(c.OutOrStdout(), f) })
 			})
 		},
@@ -37,27 +37,10 @@ type: "banyan dead retry" tries it again, and "banyan dead discard" skips it.`,
 	return strict(c)
 }
 
-// consumerJSON is the output for a consumer. Its fields are a contract.
-type consumerJSON struct {
-	Kind   string  `json:"kind"`
-	Log    string  `json:"log"`
-	Name   string  `json:"name"`
-	Lag    float64 `json:"lag_seconds"`
-	Node   string  `json:"node"` // "" if there is no lag
-	Error  string  `json:"error"`
-	Held   int     `json:"held_keys"`
-	Paused bool    `json:"paused"`
-}
-
-func consumerTable(list []entityview.Consumer, f format) rows[consumerJSON] {
-	r := rows[consumerJSON]{narrow: 8, head: []string{"KIND", "LOG", "CONSUMER", "LAG", "NODE", "HELD", "PAUSED", "ERROR"},
-		name: func(c consumerJSON) string { return c.Name },
-		cols: func(c consumerJSON) []string {
-			lag := time.Duration(c.Lag * float64(time.Second)).Round(time.Second)
-			return []string{c.Kind, c.Log, c.Name, lag.String(), c.Node, strconv.Itoa(c.Held), yes(c.Paused), errorColumn(c.Error, f)}
-		}}
-	for _, c := range list {
-		r.list = append(r.list, consumerJSON{c.Kind, c.Log, c.Name, c.Lag.Seconds(), c.Node, c.Error, c.Held, c.Paused})
-	}
-	return r
+func consumerTable(list []ops.Consumer, f format) rows[shown[ops.Consumer]] {
+	head := []string{"KIND", "LOG", "CONSUMER", "LAG", "NODE", "HELD", "PAUSED", "ERROR"}
+	return show(list, len(head), head, func(c ops.Consumer) string { return c.Name }, func(c ops.Consumer) []string {
+		lag := c.Lag.Round(time.Second)
+		return []string{c.Kind, c.Log, c.Name, lag.String(), string(c.Node), strconv.Itoa(c.Held), yes(c.Paused), errorColumn(c.Error, f)}
+	})
 }

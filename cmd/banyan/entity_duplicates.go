@@ -8,8 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func entityDuplicatesCommand() *cobra.Command {
@@ -25,9 +24,9 @@ Change or delete all but one of them. It lists up to 1,000 values. While an inde
 				return err
 			}
 			return k.withKind(c, args[0], func(ctx context.Context, client *kindClient) error {
-				var indexes []place.IndexStatus
-				var list []place.Duplicate
-				err := client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+				var indexes []ops.IndexStatus
+				var list []ops.Duplicate
+				err := client.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
 					// The indexes are read first: one that is complete by then hides no duplicates.
 					indexes, err = at.Indexes(ctx, client.kind)
 					if err == nil {
@@ -43,7 +42,7 @@ Change or delete all but one of them. It lists up to 1,000 values. While an inde
 						client.log.print(fmt.Sprintf("index %q is being built: if it is unique, the list may be incomplete", x.Name))
 					}
 				}
-				if len(list) >= entityview.MaxDuplicates {
+				if len(list) >= ops.MaxDuplicates {
 					client.log.print("there may be more: resolve these, then run the command again")
 				}
 				return duplicateTable(list).print(c.OutOrStdout(), f)
@@ -62,7 +61,7 @@ type duplicateJSON struct {
 	Key   string `json:"key"`
 }
 
-func duplicateTable(list []place.Duplicate) rows[duplicateJSON] {
+func duplicateTable(list []ops.Duplicate) rows[duplicateJSON] {
 	r := rows[duplicateJSON]{narrow: 3, head: []string{"INDEX", "VALUE", "KEY"},
 		name: func(d duplicateJSON) string { return d.Key },
 		cols: func(d duplicateJSON) []string { return []string{d.Index, d.Value, d.Key} }}

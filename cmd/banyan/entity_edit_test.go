@@ -19,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -133,7 +134,7 @@ func TestEntityKeysAndIndexes(t *testing.T) {
 	n.entity(nil, exitNotFound, "unknown kind", "indexes", "purse")
 
 	var b strings.Builder
-	err := indexTable([]place.IndexStatus{{Name: "a"}, {Name: "b", Missing: 1, Shards: 3}}).print(&b, format{name: "table"})
+	err := indexTable([]ops.IndexStatus{{Name: "a"}, {Name: "b", Missing: 1, Shards: 3}}).print(&b, format{name: "table"})
 	if err != nil || !strings.Contains(b.String(), "complete") || !strings.Contains(b.String(), "2 of 3 shards") {
 		t.Error(b.String(), err)
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/place"
 )
@@ -97,7 +97,7 @@ func (x *exporter) run(ctx context.Context, prefix string, w io.Writer) error {
 	return pipeline[string, result]{
 		work: func(ctx context.Context, key string) (r result) {
 			r.err = x.client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
-				r.entity, err = at.State(context.WithValue(ctx, entityview.Exporting{}, true), x.client.kind, key)
+				r.entity, err = at.State(context.WithValue(ctx, ops.Exporting{}, true), x.client.kind, key)
 				return err
 			})
 			return r

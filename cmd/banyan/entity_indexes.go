@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func entityIndexesCommand() *cobra.Command {
@@ -25,8 +25,8 @@ makes no progress, search the logs for "entity cannot be indexed".`,
 				return err
 			}
 			return k.withKind(c, args[0], func(ctx context.Context, client *kindClient) error {
-				var list []place.IndexStatus
-				err := client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+				var list []ops.IndexStatus
+				err := client.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
 					list, err = at.Indexes(ctx, client.kind)
 					return err
 				})
@@ -50,7 +50,7 @@ type indexJSON struct {
 	Shards     int    `json:"shards,omitempty"`
 }
 
-func indexTable(list []place.IndexStatus) rows[indexJSON] {
+func indexTable(list []ops.IndexStatus) rows[indexJSON] {
 	r := rows[indexJSON]{narrow: 2, head: []string{"INDEX", "STATUS"}, name: func(x indexJSON) string { return x.Name },
 		cols: func(x indexJSON) []string {
 			if x.Complete {

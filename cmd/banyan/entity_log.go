@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -94,7 +95,7 @@ type logRequest struct {
 // onlyLog returns the name of the kind's log, or an error unless it has exactly one.
 func (c *kindClient) onlyLog(ctx context.Context) (string, error) {
 	var names []string
-	err := c.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+	err := c.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
 		names, err = at.Logs(ctx, c.kind)
 		return err
 	})

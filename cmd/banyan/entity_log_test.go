@@ -21,9 +21,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/place"
 )
@@ -137,7 +136,7 @@ func TestEntityLogCommands(t *testing.T) {
 	want(exitPartial, b+": the node runs another version", "consumers")
 	want(exitPartial, `"node": "`+a, "consumers", "--json")
 	w := httptest.NewRecorder()
-	metrics.Handler(k.nodes[a], metrics.Options{Storage: storage.New(k.nodes[a])}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	metrics.Handler(k.nodes[a], metrics.Options{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	if !strings.Contains(w.Body.String(), `banyan_consumer_lag_seconds{consumer="audit",kind="diary",log="days"} `) {
 		t.Error("the metrics lack the lag")
 	}
@@ -157,7 +156,7 @@ func TestEntityLogCommands(t *testing.T) {
 			t.Errorf("entity %q on a node of another version: exit code %d:\n%s", args, code, out)
 		}
 	}
-	if _, silent := entityview.Of(storage.New(k.nodes[a])).Consumers(ctx, []string{b}); len(silent) != 1 {
+	if _, silent := (ops.Places{b}).Consumers(k.nodes[a].Context(ctx)); len(silent) != 1 {
 		t.Errorf("want the node of another version as silent, got %v", silent)
 	}
 	want(0, "[]", "duplicates", "diary", "--json")

@@ -3,20 +3,19 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -60,19 +59,14 @@ show each node separately.`,
 				return usage("invalid -n %d: use 0 to 100", hottest)
 			}
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
-				r, err := place.At(node).AllEntities(ctx, hottest)
+				r, err := ops.PlaceAt(node).AllEntities(ctx, hottest)
 				if err != nil {
 					return entityError(node, err)
 				}
-				list := kindsOf(r.List, hottest)
-				if err := printKinds(list, c.OutOrStdout(), f); err != nil {
+				if err := printKinds(r.Kinds(hottest), c.OutOrStdout(), f); err != nil {
 					return err
 				}
-				var silent []introspect.Failure
-				for _, n := range r.Silent {
-					silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs another version"})
-				}
-				return partly(silent)
+				return partly(r.Failures())
 			})
 		},
 	}
@@ -89,93 +83,31 @@ func entityError(node banyan.Atom, err error) error {
 	return explain(node, err)
 }
 
-// kindJSON is what is printed of one kind of entities. Its fields are a contract.
-type kindJSON struct {
-	Kind    string         `json:"kind"`
-	Awake   int            `json:"awake"`
-	Starts  uint64         `json:"starts"`
-	Failed  uint64         `json:"failed"`
-	Moves   uint64         `json:"moves"`
-	Nodes   []kindNodeJSON `json:"nodes"`
-	Hottest []hotJSON      `json:"hottest"` // the busiest first
-}
-
-// kindNodeJSON is the same of one node.
-type kindNodeJSON struct {
-	Node   string `json:"node"`
-	Shards int    `json:"shards"`
-	Awake  int    `json:"awake"`
-	Starts uint64 `json:"starts"`
-	Failed uint64 `json:"failed"`
-	Moves  uint64 `json:"moves"`
-}
-
-type hotJSON struct {
-	Key   string  `json:"key"`
-	Node  string  `json:"node"`
-	Rate  float64 `json:"messages_per_second"`
-	Queue int     `json:"queue"`
-}
-
-// kindsOf sums up what the nodes say. list is in the order of kinds.
-func kindsOf(list []place.EntityFigures, hottest int) (kinds []kindJSON) {
-	for _, e := range list {
-		if n := len(kinds); n == 0 || kinds[n-1].Kind != e.Kind {
-			kinds = append(kinds, kindJSON{Kind: e.Kind, Nodes: []kindNodeJSON{}, Hottest: []hotJSON{}})
+func printKinds(list []ops.KindFigures, out io.Writer, f format) error {
+	head := []string{"KIND", "AWAKE", "STARTS", "FAILED", "MOVES", "SHARDS", "AWAKE ON"}
+	kinds := show(list, 6, head, func(k ops.KindFigures) string { return k.Kind }, func(k ops.KindFigures) []string {
+		var on []string
+		for _, n := range k.Nodes {
+			on = append(on, fmt.Sprintf("%d on %s", n.Awake, n.Node))
 		}
-		k := &kinds[len(kinds)-1]
-		k.Awake = k.Awake + e.Awake
-		k.Starts = k.Starts + e.Starts
-		k.Failed = k.Failed + e.Failed
-		k.Moves = k.Moves + e.Moves
-		k.Nodes = append(k.Nodes, kindNodeJSON{string(e.Node), e.Shards, e.Awake, e.Starts, e.Failed, e.Moves})
-		for _, h := range e.Hot {
-			k.Hottest = append(k.Hottest, hotJSON{h.Key, string(e.Node), h.Rate, h.Queue})
-		}
-	}
-	for i := range kinds {
-		h := kinds[i].Hottest
-		coldsort.Stable(h, func(a, b hotJSON) int { return cmp.Compare(b.Rate, a.Rate) })
-		kinds[i].Hottest = h[:min(len(h), hottest)]
-	}
-	return kinds
-}
-
-func printKinds(list []kindJSON, out io.Writer, f format) error {
-	r := rows[kindJSON]{list: list, narrow: 6, name: func(k kindJSON) string { return k.Kind },
-		head: []string{"KIND", "AWAKE", "STARTS", "FAILED", "MOVES", "SHARDS", "AWAKE ON"},
-		cols: func(k kindJSON) []string {
-			shards := 0
-			var on []string
-			for _, n := range k.Nodes {
-				shards += n.Shards
-				on = append(on, fmt.Sprintf("%d on %s", n.Awake, n.Node))
-			}
-			return []string{k.Kind, fmt.Sprint(k.Awake), fmt.Sprint(k.Starts), fmt.Sprint(k.Failed), fmt.Sprint(k.Moves), fmt.Sprint(shards), strings.Join(on, ", ")}
-		}}
-	if err := r.print(out, f); err != nil || f.name != "table" && f.name != "wide" {
+		return []string{k.Kind, fmt.Sprint(k.Awake), fmt.Sprint(k.Starts), fmt.Sprint(k.Failed), fmt.Sprint(k.Moves), fmt.Sprint(k.Shards), strings.Join(on, ", ")}
+	})
+	if err := kinds.print(out, f); err != nil || f.name != "table" && f.name != "wide" {
 		return err
 	}
-	type hot struct {
-		hotJSON
-		kind string
-	}
-	h := rows[hot]{narrow: 4, name: func(h hot) string { return h.Key }, head: []string{"BUSIEST", "MESSAGES/S", "QUEUE", "NODE"},
-		cols: func(h hot) []string {
-			return []string{h.kind + "/" + h.Key, perSecond(h.Rate), fmt.Sprint(h.Queue), h.Node}
-		}}
+	busiest := rows[[]string]{narrow: 4, head: []string{"BUSIEST", "MESSAGES/S", "QUEUE", "NODE"}, cols: slices.Clone[[]string]}
 	for _, k := range list {
-		for _, x := range k.Hottest {
-			h.list = append(h.list, hot{x, k.Kind})
+		for _, h := range k.Hottest {
+			busiest.list = append(busiest.list, []string{k.Kind + "/" + h.Key, perSecond(h.Rate), fmt.Sprint(h.Queue), string(h.Node)})
 		}
 	}
-	if len(h.list) == 0 {
+	if len(busiest.list) == 0 {
 		return nil
 	}
 	if _, err := fmt.Fprintln(out); err != nil {
 		return err
 	}
-	return h.print(out, f)
+	return busiest.print(out, f)
 }
 
 func entityGetCommand() *cobra.Command {
@@ -196,11 +128,11 @@ set" reads.`,
 				return err
 			}
 			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
-				i, err := place.At(node).Entity(ctx, kind, key)
+				i, err := ops.PlaceAt(node).Entity(ctx, kind, key)
 				if err != nil {
 					return entityError(node, err)
 				}
-				stored, _ := place.At(node).State(ctx, kind, key) // empty for a kind that is not saved
+				stored, _ := ops.PlaceAt(node).State(ctx, kind, key) // empty for a kind that is not saved
 				return printEntity(i, stored, c.OutOrStdout(), f)
 			})
 		},
@@ -242,7 +174,7 @@ type entityJSON struct {
 	LastError string          `json:"last_error,omitempty"`
 }
 
-func printEntity(i place.EntityInfo, stored place.StoredEntity, out io.Writer, f format) error {
+func printEntity(i ops.EntityInfo, stored place.StoredEntity, out io.Writer, f format) error {
 	nodes := candidateTable(place.Explanation{Name: i.Kind + "/" + i.Key, Token: i.Token, State: i.State, Nodes: i.Nodes})
 	if f.name != "table" && f.name != "wide" {
 		j := entityJSON{Kind: i.Kind, Key: i.Key, Shard: i.Shard, Node: string(i.Node), Token: fmt.Sprint(i.Token), State: i.State, PID: pidText(i.PID),

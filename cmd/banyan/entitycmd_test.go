@@ -60,7 +60,14 @@ func TestEntityCommands(t *testing.T) {
 		}
 	}()
 	out, code := ask("ls", "--json")
-	var list []kindJSON
+	var list []struct {
+		Awake, Starts int
+		Nodes         []struct{ Shards int }
+		Hottest       []struct {
+			Key  string
+			Rate float64 `json:"messages_per_second"`
+		}
+	}
 	if code != 0 || json.Unmarshal([]byte(out), &list) != nil || len(list) != 1 || list[0].Awake != 2 || list[0].Starts != 2 ||
 		len(list[0].Nodes) != 1 || list[0].Nodes[0].Shards != 3 || len(list[0].Hottest) != 1 || list[0].Hottest[0].Key != "wall" || list[0].Hottest[0].Rate < 10 {
 		t.Errorf("%d\n%s", code, out)

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -25,7 +25,7 @@ only the header. With -o wide, it also prints what to do.
 Exit codes: 0 success, even if there are alarms, 4 unreachable or timed out, 5 denied, 6 some nodes
 did not respond.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
 				e, err := v.Events(ctx, "", 0)
 				if err != nil {
 					return err
@@ -43,10 +43,10 @@ did not respond.`,
 }
 
 // unwatched are the nodes that say nothing: they do not answer, or have no monitor.
-func unwatched(e introspect.Events) []introspect.Failure {
+func unwatched(e ops.Events) []ops.Failure {
 	list := e.Silent
 	for _, n := range e.Unwatched {
-		list = append(list, introspect.Failure{Node: n, Why: "the node does not run package sysmon"})
+		list = append(list, ops.Failure{Node: n, Why: "the node does not run package sysmon"})
 	}
 	return list
 }
@@ -82,7 +82,7 @@ func eventsCommand() *cobra.Command {
 			if follow {
 				k.timeout = forever
 			}
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error { return printEvents(ctx, c, v, on, most, follow, f) })
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error { return printEvents(ctx, c, v, on, most, follow, f) })
 		},
 	}
 	k.flags(c, answerTime)
@@ -95,10 +95,10 @@ func eventsCommand() *cobra.Command {
 // forever is longer than anybody looks.
 const forever = 365 * 24 * time.Hour
 
-func printEvents(ctx context.Context, c *cobra.Command, v introspect.View, on banyan.Atom, most int, follow bool, f format) error {
+func printEvents(ctx context.Context, c *cobra.Command, v ops.View, on banyan.Atom, most int, follow bool, f format) error {
 	return feed[sysmon.Event]{
-		ask: func(ctx context.Context, most int) ([]sysmon.Event, []introspect.Failure, error) {
-			var e introspect.Events
+		ask: func(ctx context.Context, most int) ([]sysmon.Event, []ops.Failure, error) {
+			var e ops.Events
 			err := about(ctx, v, on, func() (err error) { e, err = v.Events(ctx, on, most); return err })
 			slices.Reverse(e.Rows) // the newest last, as in a log
 			return e.Rows, unwatched(e), err

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // feed is what nodes note one after the other: events, or log records.
 type feed[T any] struct {
 	// ask gives the last ones, the newest last, and the nodes that are missing.
-	ask   func(ctx context.Context, most int) ([]T, []introspect.Failure, error)
+	ask   func(ctx context.Context, most int) ([]T, []ops.Failure, error)
 	when  func(T) (banyan.Atom, time.Time)
 	print func(list []T, first bool) error
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // Who follows gets each thing once: also of a node whose clock is behind or that was silent, and after a lost link.
@@ -22,7 +22,7 @@ func TestFollow(t *testing.T) {
 		var got []string
 		var remarks strings.Builder
 		err := feed[string]{
-			ask: func(context.Context, int) (list []string, _ []introspect.Failure, err error) {
+			ask: func(context.Context, int) (list []string, _ []ops.Failure, err error) {
 				if len(answers) == 0 {
 					cancel()
 					return nil, nil, ctx.Err()

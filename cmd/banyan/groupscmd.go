@@ -11,11 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // listing is a command that prints one list which the nodes give. leftOut counts what is not in it.
-func listing[T any](use, short, long string, ask func(context.Context, introspect.View) (list rows[shown[T]], leftOut int, silent []introspect.Failure, err error)) *cobra.Command {
+func listing[T any](use, short, long string, ask func(context.Context, ops.View) (list rows[shown[T]], leftOut int, silent []ops.Failure, err error)) *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
@@ -25,7 +25,7 @@ func listing[T any](use, short, long string, ask func(context.Context, introspec
 Exit codes: 0 success, 2 invalid usage, 4 unreachable or timed out, 5 denied, 6 some nodes did not respond.`,
 		Example: "  banyan " + use + " --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
 				list, leftOut, silent, err := ask(ctx, v)
 				if err != nil {
 					return err
@@ -52,9 +52,9 @@ Exit codes: 0 success, 2 invalid usage, 4 unreachable or timed out, 5 denied, 6 
 func groupsCommand() *cobra.Command {
 	return listing("groups", "List process groups",
 		"Groups lists the process groups (package pg) that the node knows, and the nodes of their members.",
-		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Group]], int, []introspect.Failure, error) {
+		func(ctx context.Context, v ops.View) (rows[shown[ops.Group]], int, []ops.Failure, error) {
 			g, err := v.Groups(ctx, "")
-			return show(g.Groups, 3, []string{"GROUP", "MEMBERS", "ON", "SCOPE"}, func(g introspect.Group) string { return g.Name }, func(g introspect.Group) []string {
+			return show(g.Groups, 3, []string{"GROUP", "MEMBERS", "ON", "SCOPE"}, func(g ops.Group) string { return g.Name }, func(g ops.Group) []string {
 				return []string{g.Name, fmt.Sprint(g.Members), onNodes(g.On), g.Scope}
 			}), g.LeftOut, nil, err
 		})
@@ -64,9 +64,9 @@ func namesCommand() *cobra.Command {
 	return listing("names", "List global names",
 		`Names lists the global names (package global) that the node knows, and their processes. For locally
 registered names, use "banyan ps".`,
-		func(ctx context.Context, v introspect.View) (rows[shown[introspect.GlobalName]], int, []introspect.Failure, error) {
+		func(ctx context.Context, v ops.View) (rows[shown[ops.GlobalName]], int, []ops.Failure, error) {
 			g, err := v.Groups(ctx, "")
-			return show(g.Names, 3, []string{"NAME", "NODE", "PID"}, func(n introspect.GlobalName) string { return n.Name }, func(n introspect.GlobalName) []string {
+			return show(g.Names, 3, []string{"NAME", "NODE", "PID"}, func(n ops.GlobalName) string { return n.Name }, func(n ops.GlobalName) []string {
 				return []string{n.Name, string(n.PID.Node), n.PID.String()}
 			}), g.LeftOut, nil, err
 		})
@@ -76,9 +76,9 @@ func poolsCommand() *cobra.Command {
 	return listing("pools", "List worker pools",
 		`Pools lists the worker pools (package route) of all nodes. RUN shows the running and the desired
 number of workers.`,
-		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Pool]], int, []introspect.Failure, error) {
+		func(ctx context.Context, v ops.View) (rows[shown[ops.Pool]], int, []ops.Failure, error) {
 			p, err := v.Pools(ctx, "")
-			return show(p.Rows, 4, []string{"POOL", "RUN", "ON", "REASON", "RESTARTS", "PID"}, func(p introspect.Pool) string { return p.Name }, func(p introspect.Pool) []string {
+			return show(p.Rows, 4, []string{"POOL", "RUN", "ON", "REASON", "RESTARTS", "PID"}, func(p ops.Pool) string { return p.Name }, func(p ops.Pool) []string {
 				run := ""
 				if p.Size >= 0 {
 					run = fmt.Sprintf("%d of %d", p.Running(), p.Size)
@@ -93,10 +93,10 @@ func routersCommand() *cobra.Command {
 		`Routers lists the routers (package route) of all nodes, busiest first. TARGETS counts the servers
 that receive messages. FAILED counts messages that were not delivered or timed out, and RETRIED
 those that were resent.`,
-		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Router]], int, []introspect.Failure, error) {
+		func(ctx context.Context, v ops.View) (rows[shown[ops.Router]], int, []ops.Failure, error) {
 			r, err := v.Routers(ctx, "")
 			return show(r.Rows, 5, []string{"ROUTER", "NODE", "TARGETS", "SENT", "FAILED", "RETRIED", "HEDGED", "EJECTED", "AWAY", "POLICY", "KIND"},
-				routerName, func(r introspect.Router) []string {
+				routerName, func(r ops.Router) []string {
 					return []string{routerName(r), string(r.Node), onNodes(r.On), fmt.Sprint(r.Sent), fmt.Sprint(r.Lost()), fmt.Sprint(r.Retried), fmt.Sprint(r.Hedged),
 						fmt.Sprint(r.Ejected), fmt.Sprint(r.Away), r.Policy, r.Kind}
 				}), r.LeftOut, r.Silent, err
@@ -106,18 +106,18 @@ those that were resent.`,
 func linksCommand() *cobra.Command {
 	type link struct {
 		Node banyan.Atom
-		introspect.Link
+		ops.Link
 	}
 	return listing("links", "List connections between nodes, with latency and throughput",
 		`Links lists the connections between all nodes, once for each end. IN/S and OUT/S are bytes per
 second. QUEUED is the number of bytes waiting to be written.`,
-		func(ctx context.Context, v introspect.View) (rows[shown[link]], int, []introspect.Failure, error) {
+		func(ctx context.Context, v ops.View) (rows[shown[link]], int, []ops.Failure, error) {
 			var list []link
-			var silent []introspect.Failure
+			var silent []ops.Failure
 			nodes, err := v.Nodes(ctx)
 			for _, n := range nodes {
 				if n.Missing() {
-					silent = append(silent, introspect.Failure{Node: n.Name, Why: n.Silent})
+					silent = append(silent, ops.Failure{Node: n.Name, Why: n.Silent})
 				}
 				for _, l := range n.Links {
 					list = append(list, link{n.Name, l})
@@ -141,7 +141,7 @@ func bytesPerSecond(r float64) string {
 }
 
 // routerName is what a router is called: by its servers' type if by nothing else.
-func routerName(r introspect.Router) string {
+func routerName(r ops.Router) string {
 	if r.Name == "" {
 		return r.Kind
 	}
@@ -149,7 +149,7 @@ func routerName(r introspect.Router) string {
 }
 
 // onNodes says how many each node has.
-func onNodes(list []introspect.Share) string {
+func onNodes(list []ops.Share) string {
 	var text []string
 	for _, s := range list {
 		text = append(text, fmt.Sprintf("%d on %s", s.N, s.Node))

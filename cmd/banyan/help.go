@@ -17,7 +17,7 @@ var helpGroups = []struct {
 	{"cluster", "Cluster:", []string{"call", "links", "node", "ping"}},
 	{"data", "Entities and data:", []string{"backup", "db", "dead", "entity", "job", "place", "table", "workflow"}},
 	{"processes", "Processes:", []string{"groups", "names", "pools", "proc", "ps", "rosters", "routers", "tree"}},
-	{"monitoring", "Monitoring and debugging:", []string{"alarms", "audit", "events", "logs", "observer", "top", "trace"}},
+	{"monitoring", "Monitoring and debugging:", []string{"alarms", "audit", "events", "health", "logs", "observer", "top", "trace"}},
 }
 
 // helpExamples are the examples of commands that do not set their own, by command path.

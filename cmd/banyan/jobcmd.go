@@ -14,15 +14,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/introspect"
-	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
 const (
-	jobTime    = 10 * time.Second // a node searches its work for up to three seconds
-	maxPending = 1000             // the limit of place.Remote.Work
+	jobTime = 10 * time.Second // a node searches its work for up to three seconds
 )
 
 func jobCommand() *cobra.Command {
@@ -55,37 +52,37 @@ those of single types.`,
 }
 
 // askJobs is like ask, but passes all members of the cluster, the connected one first.
-func (k *connection) askJobs(ctx context.Context, f *format, do func(context.Context, entityview.Source, []string) error) error {
+func (k *connection) askJobs(ctx context.Context, f *format, do func(context.Context, ops.Places) error) error {
 	return k.askStored(ctx, f, func(ctx context.Context, via banyan.Atom) error {
 		members, err := cluster.At(via).Members(ctx)
 		if err != nil {
 			return explain(via, err)
 		}
-		nodes := []string{string(via)}
+		nodes := ops.Places{via}
 		for _, m := range members {
 			if !m.State.Over() && m.Name != via {
-				nodes = append(nodes, string(m.Name))
+				nodes = append(nodes, m.Name)
 			}
 		}
-		return do(ctx, entityview.Of(storage.New(banyan.NodeOf(ctx))), nodes)
+		return do(ctx, nodes)
 	})
 }
 
 // printPartial prints what the nodes answered, and reports those that did not. If none did, it prints nothing.
-func printPartial(nodes []string, silent []entityview.Silent, print func() error) error {
+func printPartial(nodes ops.Places, silent []ops.Unanswered, print func() error) error {
 	if len(silent) == len(nodes) {
-		return explain(banyan.Atom(silent[0].Node), silent[0].Err)
+		return explain(silent[0].Node, silent[0].Err)
 	}
 	if err := print(); err != nil {
 		return err
 	}
-	var failures []introspect.Failure
+	var failures []ops.Failure
 	for _, s := range silent {
 		why := cause(s.Err).Error()
 		if errors.Is(s.Err, banyan.ErrNotUnderstood) {
 			why = "the node runs another version"
 		}
-		failures = append(failures, introspect.Failure{Node: banyan.Atom(s.Node), Why: why})
+		failures = append(failures, ops.Failure{Node: s.Node, Why: why})
 	}
 	return partly(failures)
 }
@@ -100,8 +97,8 @@ those that wait for a client, an outbox or another build, or after NotNow. OLDES
 due has been in a node's memory. RETRYING counts the jobs that have failed and wait for their next attempt.`,
 		Example: "  banyan job ls --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
-				types, silent := s.Jobs(ctx, nodes)
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, nodes ops.Places) error {
+				types, silent := nodes.Jobs(ctx)
 				return printPartial(nodes, silent, func() error { return printJobTypes(types, c.OutOrStdout(), f) })
 			})
 		},
@@ -111,31 +108,16 @@ due has been in a node's memory. RETRYING counts the jobs that have failed and w
 	return strict(c)
 }
 
-// jobTypeJSON is the output for a job type. Its fields are a contract.
-type jobTypeJSON struct {
-	Name     string  `json:"name"`
-	Waiting  int     `json:"waiting"`
-	Running  int     `json:"running"`
-	Oldest   float64 `json:"oldest_seconds"`
-	Paused   bool    `json:"paused"`
-	Retrying int     `json:"retrying"`
-}
-
-func printJobTypes(types []entityview.JobType, out io.Writer, f format) error {
+func printJobTypes(types []ops.JobStats, out io.Writer, f format) error {
 	now := time.Now()
-	r := rows[jobTypeJSON]{narrow: 6, name: func(j jobTypeJSON) string { return j.Name },
-		head: []string{"NAME", "WAITING", "RUNNING", "OLDEST", "PAUSED", "RETRYING"},
-		cols: func(j jobTypeJSON) []string {
-			oldest := ""
-			if j.Oldest > 0 {
-				oldest = age(now.Add(-time.Duration(j.Oldest*float64(time.Second))), now)
-			}
-			return []string{j.Name, fmt.Sprint(j.Waiting), fmt.Sprint(j.Running), oldest, yes(j.Paused), fmt.Sprint(j.Retrying)}
-		}}
-	for _, j := range types {
-		r.list = append(r.list, jobTypeJSON{j.Name, j.Waiting, j.Running, j.Oldest.Seconds(), j.Paused, j.Retrying})
-	}
-	return r.print(out, f)
+	head := []string{"NAME", "WAITING", "RUNNING", "OLDEST", "PAUSED", "RETRYING"}
+	return show(types, len(head), head, func(j ops.JobStats) string { return j.Name }, func(j ops.JobStats) []string {
+		oldest := ""
+		if j.Oldest > 0 {
+			oldest = age(now.Add(-j.Oldest), now)
+		}
+		return []string{j.Name, fmt.Sprint(j.Waiting), fmt.Sprint(j.Running), oldest, yes(j.Paused), fmt.Sprint(j.Retrying)}
+	}).print(out, f)
 }
 
 func jobPendingCommand() *cobra.Command {
@@ -143,7 +125,7 @@ func jobPendingCommand() *cobra.Command {
 	var f format
 	var filter workFilter
 	var most int
-	states := []string{string(place.WorkRunning), string(place.WorkWaiting), string(place.WorkDelayed)}
+	states := []string{string(ops.WorkRunning), string(ops.WorkWaiting), string(ops.WorkDelayed)}
 	c := &cobra.Command{
 		Use: "pending", Short: "List running, waiting and delayed jobs and posts", Args: cobra.NoArgs,
 		Long: `Pending lists the jobs and posts that have not finished, the running ones first. A job has no receiver. A delayed
@@ -158,14 +140,14 @@ Each node searches up to 50,000 items. A message on standard error says if the l
 			switch err := filter.check(c); {
 			case err != nil:
 				return err
-			case c.Flags().Changed("state") && !slices.Contains(states, filter.State):
+			case c.Flags().Changed("state") && !slices.Contains(ops.WorkStates, filter.State):
 				return usage("invalid --state %q: want running, waiting or delayed", filter.State)
-			case most == 0 || most > maxPending:
-				most = maxPending
+			case most == 0 || most > ops.MaxWork:
+				most = ops.MaxWork
 			}
-			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
-				work, silent := s.Work(ctx, nodes, entityview.Filter(filter), most)
-				if work.More {
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, nodes ops.Places) error {
+				work, silent := nodes.Work(ctx, ops.WorkFilter(filter), most)
+				if !work.Complete {
 					defer c.PrintErrln("banyan: there may be more: raise -n, or filter with --name or --state")
 				}
 				return printPartial(nodes, silent, func() error { return printWork(work.List, c.OutOrStdout(), f) })
@@ -175,7 +157,7 @@ Each node searches up to 50,000 items. A message on standard error says if the l
 	k.flags(c, jobTime)
 	f.flags(c)
 	filter.flags(c, &k)
-	c.Flags().StringVar(&filter.State, "state", "", "select only this state: running, waiting or delayed")
+	c.Flags().StringVar((*string)(&filter.State), "state", "", "select only this state: running, waiting or delayed")
 	offer(c, "state", states...)
 	c.Flags().IntVarP(&most, "most", "n", 100, "maximum number of jobs and posts, up to 1000")
 	return strict(c)
@@ -196,20 +178,20 @@ type workJSON struct {
 	Payload  string    `json:"payload"` // JSON as a string, because it may be truncated
 }
 
-func printWork(list []entityview.Work, out io.Writer, f format) error {
+func printWork(list []ops.Work, out io.Writer, f format) error {
 	now := time.Now()
 	r := rows[workJSON]{narrow: 8, name: func(w workJSON) string { return w.ID },
 		head: []string{"NAME", "STATE", "FROM", "TO", "NODE", "TIME", "ATTEMPTS", "ERROR", "ID", "NAMED", "PAYLOAD"},
 		cols: func(w workJSON) []string {
 			when := age(w.Time, now)
-			if w.State == string(place.WorkDelayed) {
+			if w.State == string(ops.WorkDelayed) {
 				when = "in " + age(now, w.Time)
 			}
 			return []string{w.Name, w.State, w.From, w.To, w.Node, when, fmt.Sprint(w.Attempts), errorColumn(w.Error, f),
 				w.ID, w.Named, w.Payload}
 		}}
 	for _, w := range list {
-		r.list = append(r.list, workJSON{w.ID, w.Name, w.State, w.From, w.To, w.Node, w.Time.UTC(), w.Named, w.Attempts, w.Error, w.Payload})
+		r.list = append(r.list, workJSON{w.ID, w.Name, string(w.State), w.From, w.To, string(w.Node), w.Time.UTC(), w.Named, w.Attempts, w.Error, w.JSON})
 	}
 	return r.print(out, f)
 }
@@ -243,16 +225,21 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 		if all {
 			args = []string{place.AllWork}
 		}
-		return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
-			switch err := s.SetPaused(ctx, nodes, args[0], pause); {
-			case errors.Is(err, entityview.ErrUnknownJob):
+		return k.askJobs(c.Context(), &f, func(ctx context.Context, nodes ops.Places) error {
+			switch err := nodes.SetPaused(ctx, args[0], pause); {
+			case errors.Is(err, ops.ErrUnknownJob):
 				return coded{exitNotFound, fmt.Errorf(`%w ("banyan job ls" lists them)`, err)}
 			case errors.Is(err, banyan.ErrNotUnderstood):
 				return fmt.Errorf("%w: that node runs another version", err)
 			case errors.Is(err, banyan.ErrNotDelivered): // it names the node
 				return err
 			case err != nil:
-				return explain(banyan.Atom(nodes[0]), err)
+				return explain(nodes[0], err)
+			}
+			if !pause && !all {
+				if types, _ := nodes[:1].Jobs(ctx); ops.IsPaused(types, ops.AllWork) {
+					c.PrintErrln(`banyan: all work is paused too, so these jobs keep waiting until "banyan job resume --all"`)
+				}
 			}
 			return rows[pausedJSON]{list: []pausedJSON{{args[0], result}}, bare: true, narrow: 2,
 				name: func(p pausedJSON) string { return p.Name },
@@ -268,8 +255,8 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 // completeJobs offers the names of the job types.
 func (k *connection) completeJobs(c *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	k.timeout = completeTime
-	offerTypes := func(ctx context.Context, s entityview.Source, nodes []string) error {
-		types, _ := s.Jobs(ctx, nodes)
+	offerTypes := func(ctx context.Context, nodes ops.Places) error {
+		types, _ := nodes.Jobs(ctx)
 		for _, j := range types {
 			if printable(j.Name) == j.Name {
 				names = append(names, j.Name)

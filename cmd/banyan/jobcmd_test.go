@@ -16,7 +16,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/place"
 )
@@ -88,7 +87,7 @@ func TestJobCommands(t *testing.T) {
 	awaitType(jobTypeJSON{Name: "mail", Waiting: 3, Paused: true})
 	awaitType(jobTypeJSON{Name: "fax", Retrying: 1})
 	w := httptest.NewRecorder()
-	metrics.Handler(k.nodes[a], metrics.Options{Storage: storage.New(k.nodes[a])}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+	metrics.Handler(k.nodes[a], metrics.Options{}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, line := range []string{`banyan_jobs_waiting{name="mail"} 3`, `banyan_jobs_paused{name="mail"} 1`, `banyan_jobs_paused{name="fax"} 0`} {
 		if !strings.Contains(w.Body.String(), "\n"+line+"\n") {
 			t.Errorf("the metrics lack %s", line)
@@ -127,4 +126,14 @@ func TestJobCommands(t *testing.T) {
 	want(exitPartial, b+": the node runs another version", "pending")
 	want(0, "paused", "pause", "fax")
 	want(exitFailed, "runs another version", "pause", "telex")
+}
+
+// jobTypeJSON is the contract of "job ls".
+type jobTypeJSON struct {
+	Name     string  `json:"name"`
+	Waiting  int     `json:"waiting"`
+	Running  int     `json:"running"`
+	Oldest   float64 `json:"oldest_seconds"`
+	Paused   bool    `json:"paused"`
+	Retrying int     `json:"retrying"`
 }

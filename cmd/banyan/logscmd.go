@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func logsCommand() *cobra.Command {
@@ -40,7 +40,7 @@ logger was created with sysmon.KeepLog.`,
 			if follow {
 				k.timeout = forever
 			}
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
 				return logFeed(c, f, v, on, from).run(ctx, c.ErrOrStderr(), most, follow)
 			})
 		},
@@ -54,17 +54,17 @@ logger was created with sysmon.KeepLog.`,
 	return strict(c)
 }
 
-func logFeed(c *cobra.Command, f format, v introspect.View, on banyan.Atom, from slog.Level) feed[introspect.LogRecord] {
-	return feed[introspect.LogRecord]{
-		ask: func(ctx context.Context, most int) ([]introspect.LogRecord, []introspect.Failure, error) {
-			var l introspect.Logs
+func logFeed(c *cobra.Command, f format, v ops.View, on banyan.Atom, from slog.Level) feed[ops.LogRecord] {
+	return feed[ops.LogRecord]{
+		ask: func(ctx context.Context, most int) ([]ops.LogRecord, []ops.Failure, error) {
+			var l ops.Logs
 			err := about(ctx, v, on, func() (err error) { l, err = v.Logs(ctx, on, from, most); return err })
 			return l.Rows, l.Silent, err
 		},
-		when: func(r introspect.LogRecord) (banyan.Atom, time.Time) { return r.Node, r.At },
-		print: func(list []introspect.LogRecord, first bool) error {
-			r := show(list, 4, []string{"TIME", "NODE", "LEVEL", "TEXT"}, func(r introspect.LogRecord) string { return r.Text },
-				func(r introspect.LogRecord) []string {
+		when: func(r ops.LogRecord) (banyan.Atom, time.Time) { return r.Node, r.At },
+		print: func(list []ops.LogRecord, first bool) error {
+			r := show(list, 4, []string{"TIME", "NODE", "LEVEL", "TEXT"}, func(r ops.LogRecord) string { return r.Text },
+				func(r ops.LogRecord) []string {
 					return []string{r.At.Local().Format("15:04:05.000"), string(r.Node), r.Level, r.Text}
 				})
 			r.bare = !first

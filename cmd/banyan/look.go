@@ -13,11 +13,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // look does something with a view through the nodes that are asked.
-func (k *connection) look(ctx context.Context, f *format, do func(context.Context, introspect.View) error) error {
+func (k *connection) look(ctx context.Context, f *format, do func(context.Context, ops.View) error) error {
 	if f != nil {
 		if err := f.check(); err != nil {
 			return err
@@ -27,7 +27,7 @@ func (k *connection) look(ctx context.Context, f *format, do func(context.Contex
 	if err != nil {
 		return err
 	}
-	v := introspect.Through(nodes...)
+	v := ops.Through(nodes...)
 	return k.with(ctx, func(ctx context.Context) error {
 		err := do(ctx, v)
 		if len(nodes) > 1 && exitCode(err) == exitUnreachable { // the view has tried them all
@@ -39,7 +39,7 @@ func (k *connection) look(ctx context.Context, f *format, do func(context.Contex
 
 // about does something that the asked node hands on to one node; "" is all nodes. If that one is not reached, the
 // error names it: the asked node is well.
-func about(ctx context.Context, v introspect.View, node banyan.Atom, do func() error) error {
+func about(ctx context.Context, v ops.View, node banyan.Atom, do func() error) error {
 	if node == "" {
 		return do()
 	}
@@ -67,7 +67,7 @@ func noSuchNode(node banyan.Atom) error {
 type shown[T any] struct{ v T }
 
 // MarshalJSON has its field names, which are a contract.
-func (s shown[T]) MarshalJSON() ([]byte, error) { return introspect.JSON(s.v) }
+func (s shown[T]) MarshalJSON() ([]byte, error) { return ops.JSON(s.v) }
 
 // show makes rows of answers.
 func show[T any](list []T, narrow int, head []string, name func(T) string, cols func(T) []string) rows[shown[T]] {
@@ -79,7 +79,7 @@ func show[T any](list []T, narrow int, head []string, name func(T) string, cols 
 }
 
 // partly is the error after an answer that lacks some nodes.
-func partly(silent []introspect.Failure) error {
+func partly(silent []ops.Failure) error {
 	if len(silent) == 0 {
 		return nil
 	}
@@ -144,16 +144,16 @@ func printJSON(c *cobra.Command, f format, v any) error {
 }
 
 // completeTime bounds a completion: it takes that long only if a node is silent.
-const completeTime = 2 * introspect.Patience
+const completeTime = 2 * ops.Patience
 
 // completeProcesses offers the names of living processes.
 func (k *connection) completeProcesses(c *cobra.Command, args []string, typed string) (list []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		k.timeout = completeTime
 		on, _ := c.Flags().GetString("on") // without the flag: all nodes
-		q := introspect.ProcessQuery{Filter: typed, Node: banyan.Atom(on), Sort: introspect.ByName, Most: 200}
-		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // without an answer there is nothing to offer
-			p, err := v.Processes(introspect.AtOnce(ctx), q)
+		q := ops.ProcessQuery{Filter: typed, Node: banyan.Atom(on), Sort: ops.ByName, Most: 200}
+		_ = k.look(c.Context(), nil, func(ctx context.Context, v ops.View) error { // without an answer there is nothing to offer
+			p, err := v.Processes(ops.AtOnce(ctx), q)
 			for _, r := range p.Rows {
 				// A key of an entity is part of its name, and anybody may have chosen it: it must not steer the shell.
 				if r.Name != "" && strings.HasPrefix(r.Name, typed) && printable(r.Name) == r.Name {
@@ -170,7 +170,7 @@ func (k *connection) completeProcesses(c *cobra.Command, args []string, typed st
 func (k *connection) completeNodes(c *cobra.Command, args []string, _ string) (list []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		k.timeout = completeTime
-		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // likewise
+		_ = k.look(c.Context(), nil, func(ctx context.Context, v ops.View) error { // likewise
 			nodes, err := v.Names(ctx)
 			for _, n := range nodes {
 				list = append(list, printable(string(n)))

@@ -10,12 +10,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func TestTree(t *testing.T) {
 	pid := banyan.PID{Node: "a@host", ID: 4, Serial: 1}
-	list := []introspect.Tree{{Node: "a@host", Others: 2, Branches: []introspect.Branch{
+	list := []ops.Tree{{Node: "a@host", Others: 2, Branches: []ops.Branch{
 		{Name: "shop", PID: pid, Supervisor: true, Strategy: "one_for_one", Recent: 1, Intensity: 3, Period: 5 * time.Second},
 		{Depth: 1, Name: "carts", PID: pid, Supervisor: true, Strategy: "dynamic", LeftOut: 7},
 		{Depth: 2, Name: "cart\x1b", PID: pid, Restarts: 2, Queue: 9},
@@ -39,19 +39,19 @@ func TestTree(t *testing.T) {
 // The shards of entities are hundreds: the tree shows the first, and each with a remark.
 func TestTreeFolds(t *testing.T) {
 	pid := banyan.PID{Node: "a@host", ID: 4, Serial: 1}
-	list := []introspect.Branch{{Name: "place", PID: pid, Supervisor: true}}
+	list := []ops.Branch{{Name: "place", PID: pid, Supervisor: true}}
 	for i := range 40 {
-		shard := introspect.Branch{Depth: 2, Name: fmt.Sprintf("cart/shard/%d", i), PID: pid}
+		shard := ops.Branch{Depth: 2, Name: fmt.Sprintf("cart/shard/%d", i), PID: pid}
 		if i == 20 {
 			shard.Restarts = 3
 		}
-		list = append(list, introspect.Branch{Depth: 1, Name: "keeper", PID: pid, Supervisor: true}, shard)
+		list = append(list, ops.Branch{Depth: 1, Name: "keeper", PID: pid, Supervisor: true}, shard)
 	}
 	for i := range maxAlike {
-		list = append(list, introspect.Branch{Depth: 1, Name: fmt.Sprintf("worker %d", i), PID: pid})
+		list = append(list, ops.Branch{Depth: 1, Name: fmt.Sprintf("worker %d", i), PID: pid})
 	}
 	var b strings.Builder
-	if err := printTrees(&b, []introspect.Tree{{Node: "a@host", Branches: fold(list)}}); err != nil {
+	if err := printTrees(&b, []ops.Tree{{Node: "a@host", Branches: fold(list)}}); err != nil {
 		t.Fatal(err)
 	}
 	want := `a@host

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/banyan-go/banyan/internal/plaintext"
+
 	"github.com/spf13/cobra"
 )
 
@@ -21,7 +23,7 @@ func main() {
 	}
 	cancel()
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "banyan:", printableLines(strings.TrimPrefix(err.Error(), "banyan: ")))
+		fmt.Fprintln(os.Stderr, "banyan:", plaintext.Of(strings.TrimPrefix(err.Error(), "banyan: ")))
 		os.Exit(exitCode(err))
 	}
 }
@@ -34,7 +36,7 @@ func root() *cobra.Command {
 		SilenceUsage:  true, // an error that is not about usage must stay readable
 		SilenceErrors: true, // main prints it
 	}
-	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), logsCommand(), observerCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
+	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), healthCommand(), logsCommand(), observerCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), rostersCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/protocol"
 )
 
@@ -202,7 +204,7 @@ down until it is restarted.`,
 				node, said := reached(ctx, nodes), "forgotten"
 				if dry {
 					said = "would forget"
-					err = mayForget(ctx, cluster.At(node), gone)
+					err = mayForget(ctx, node, gone)
 				} else {
 					err = cluster.At(node).Forget(ctx, gone)
 				}
@@ -220,8 +222,8 @@ down until it is restarted.`,
 }
 
 // mayForget says what Forget would.
-func mayForget(ctx context.Context, r cluster.Remote, gone banyan.Atom) error {
-	members, err := r.Members(ctx)
+func mayForget(ctx context.Context, via, gone banyan.Atom) error {
+	members, err := cluster.At(via).Members(ctx)
 	if err != nil {
 		return err
 	}
@@ -233,6 +235,10 @@ func mayForget(ctx context.Context, r cluster.Remote, gone banyan.Atom) error {
 		default:
 			return nil
 		}
+	}
+	nodes, _ := ops.Through(via).Nodes(ctx)
+	if slices.ContainsFunc(nodes, func(n ops.Node) bool { return n.Name == gone && n.Expected }) { // from before a restart
+		return nil
 	}
 	return fmt.Errorf("forget %s: %w", gone, cluster.ErrUnknown)
 }

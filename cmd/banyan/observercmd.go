@@ -11,8 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func observerCommand() *cobra.Command {
@@ -30,8 +29,8 @@ the password for /debug/pprof/.`,
 			if _, _, err := net.SplitHostPort(address); address != "" && err != nil {
 				return usage("invalid --address %q: want host:port", address)
 			}
-			return k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error {
-				links, err := friend.Of[introspect.View]().ObserverLinks(ctx, v)
+			return k.look(c.Context(), nil, func(ctx context.Context, v ops.View) error {
+				links, err := v.ObserverLinks(ctx)
 				switch {
 				case err != nil:
 					return err

@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/banyan-go/banyan/internal/plaintext"
 )
 
 // printableJSON escapes the characters that JSON allows in strings, but that could affect a terminal.
 func printableJSON(text []byte) []byte {
 	out := make([]byte, 0, len(text))
 	for _, r := range string(text) {
-		if r == '\n' || unicode.IsPrint(r) {
+		if r == '\n' || plaintext.IsHarmless(r) {
 			out = utf8.AppendRune(out, r)
 			continue
 		}

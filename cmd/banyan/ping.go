@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/plaintext"
+
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
@@ -83,7 +85,7 @@ func pingAll(ctx context.Context, c *cobra.Command, names []string, f format) er
 		r.list = append(r.list, p)
 		if !p.OK {
 			failed, code = failed+1, p.code
-			_, _ = fmt.Fprintln(c.ErrOrStderr(), "banyan:", printableLines(p.Error)) // the exit code says it too
+			_, _ = fmt.Fprintln(c.ErrOrStderr(), "banyan:", plaintext.Of(p.Error)) // the exit code says it too
 		}
 	}
 	if err := r.print(c.OutOrStdout(), f); err != nil || failed == 0 {

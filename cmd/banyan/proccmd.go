@@ -15,17 +15,19 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/plaintext"
+
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func psCommand() *cobra.Command {
 	var k connection
 	var f format
 	var on, sort string
-	q := introspect.ProcessQuery{}
+	q := ops.ProcessQuery{}
 	c := &cobra.Command{
 		Use: "ps [TEXT]", Short: "List processes", Args: cobra.MaximumNArgs(1),
 		Long: `Ps lists the processes of all nodes whose name, type, pid or status contains TEXT. Without TEXT, it
@@ -35,18 +37,18 @@ Exit codes: 0 success, 2 invalid usage, 3 no such node, 4 unreachable or timed o
 nodes did not respond.`,
 		Example: "  banyan ps --node a@127.0.0.1 --sort restarts\n  banyan ps cart --on b@127.0.0.1 -n 20",
 		RunE: func(c *cobra.Command, args []string) error {
-			q.Node, q.Sort = banyan.Atom(on), introspect.Order(sort)
+			q.Node, q.Sort = banyan.Atom(on), ops.Order(sort)
 			if len(args) > 0 {
 				q.Filter = args[0]
 			}
-			if !slices.Contains(introspect.Orders, q.Sort) {
+			if !slices.Contains(ops.Orders, q.Sort) {
 				return usage("invalid --sort %s: want one of %s", sort, orderNames())
 			}
-			if q.Window < 0 || q.Window > introspect.MaxWindow {
-				return usage("invalid --window %s: want at most %s", q.Window, introspect.MaxWindow)
+			if q.Window < 0 || q.Window > ops.MaxWindow {
+				return usage("invalid --window %s: want at most %s", q.Window, ops.MaxWindow)
 			}
 			k.timeout += q.Window
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
 				list, err := processes(ctx, v, q)
 				if err != nil {
 					return err
@@ -64,7 +66,7 @@ nodes did not respond.`,
 	k.flags(c, answerTime)
 	f.flags(c)
 	c.Flags().StringVar(&on, "on", "", "show only the processes of this node")
-	c.Flags().StringVar(&sort, "sort", string(introspect.ByQueue), "sort order: "+orderNames())
+	c.Flags().StringVar(&sort, "sort", string(ops.ByQueue), "sort order: "+orderNames())
 	c.Flags().IntVarP(&q.Most, "most", "n", 50, "maximum number of processes, up to 1000")
 	c.Flags().DurationVar(&q.Window, "window", 0, "measure rates, growth and restarts over this interval, up to 1m")
 	c.Flags().BoolVar(&q.System, "system", false, "include Banyan's system processes")
@@ -74,7 +76,7 @@ nodes did not respond.`,
 }
 
 // processes lists those of all nodes, or of the one that the query names.
-func processes(ctx context.Context, v introspect.View, q introspect.ProcessQuery) (list introspect.Processes, err error) {
+func processes(ctx context.Context, v ops.View, q ops.ProcessQuery) (list ops.Processes, err error) {
 	if err := takesPart(ctx, v, q.Node); err != nil {
 		return list, err
 	}
@@ -83,7 +85,7 @@ func processes(ctx context.Context, v introspect.View, q introspect.ProcessQuery
 }
 
 // takesPart checks the node of --on, if there is one, before anybody tries to reach it.
-func takesPart(ctx context.Context, v introspect.View, on banyan.Atom) error {
+func takesPart(ctx context.Context, v ops.View, on banyan.Atom) error {
 	if on == "" {
 		return nil
 	}
@@ -96,16 +98,16 @@ func takesPart(ctx context.Context, v introspect.View, on banyan.Atom) error {
 
 func orderNames() string {
 	var names []string
-	for _, o := range introspect.Orders {
+	for _, o := range ops.Orders {
 		names = append(names, string(o))
 	}
 	return strings.Join(names, ", ")
 }
 
-func processTable(list []introspect.Process, now time.Time) rows[shown[introspect.Process]] {
+func processTable(list []ops.Process, now time.Time) rows[shown[ops.Process]] {
 	return show(list, 9, []string{"NAME", "NODE", "TYPE", "STATUS", "QUEUE", "IN/S", "OUT/S", "RESTARTS", "PID", "AGE", "BYTES", "HANDLED", "GROWN"},
-		func(p introspect.Process) string { return p.PID.String() },
-		func(p introspect.Process) []string {
+		func(p ops.Process) string { return p.PID.String() },
+		func(p ops.Process) []string {
 			return []string{p.Name, string(p.PID.Node), p.Kind, p.Status, known(p.Queue), perSecond(p.In), perSecond(p.Out), known(p.Restarts), p.PID.String(), age(p.Started, now),
 				known(p.Bytes), known(p.Handled), known(p.Grown)}
 		})
@@ -124,18 +126,18 @@ denied, 6 not found, but some nodes did not respond.`,
 			return usage("proc needs a subcommand: info, state, stack, exit, kill, suspend or resume")
 		},
 	}
-	c.AddCommand(procInfoCommand(), procTextCommand("state", "Print the state of a server", introspect.WithState), procTextCommand("stack", "Print the stack trace of a process", introspect.WithStack),
-		procActCommand(introspect.Exit, "Stop a process gracefully", "stopping"), procActCommand(introspect.Kill, "Kill a process immediately, without cleanup", "killed"),
-		procActCommand(introspect.Suspend, "Suspend a server until it is resumed", "suspended"), procActCommand(introspect.Resume, "Resume a suspended server", "resumed"))
+	c.AddCommand(procInfoCommand(), procTextCommand("state", "Print the state of a server", ops.WithState), procTextCommand("stack", "Print the stack trace of a process", ops.WithStack),
+		procActCommand(ops.Exit, "Stop a process gracefully", "stopping"), procActCommand(ops.Kill, "Kill a process immediately, without cleanup", "killed"),
+		procActCommand(ops.Suspend, "Suspend a server until it is resumed", "suspended"), procActCommand(ops.Resume, "Resume a suspended server", "resumed"))
 	return strict(c)
 }
 
 // process finds the one that is meant.
-func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID, error) {
+func process(ctx context.Context, v ops.View, who, on string) (banyan.PID, error) {
 	if who == "" { // as of a shell's variable that is not set: it would match a process without a name
 		return banyan.PID{}, usage("empty process name: want a name or a pid")
 	}
-	pid, noPID := introspect.ParsePID(who)
+	pid, noPID := ops.ParsePID(who)
 	if noPID == nil {
 		return pid, nil
 	}
@@ -143,11 +145,11 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 	if raw, err := strconv.Unquote(who); err == nil && printable(raw) == who { // as ps prints it
 		name = raw
 	}
-	list, err := processes(introspect.AtOnce(ctx), v, introspect.ProcessQuery{Filter: name, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
+	list, err := processes(ops.AtOnce(ctx), v, ops.ProcessQuery{Filter: name, Node: banyan.Atom(on), System: true, Sort: ops.ByName, Most: 1000})
 	if err != nil {
 		return banyan.PID{}, err
 	}
-	found := slices.DeleteFunc(list.Rows, func(p introspect.Process) bool { return p.Name != name })
+	found := slices.DeleteFunc(list.Rows, func(p ops.Process) bool { return p.Name != name })
 	switch len(found) {
 	case 0:
 		if strings.HasPrefix(who, "<") {
@@ -172,13 +174,13 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 const lookTries = 4
 
 // withProcess is a command about one. If the process of a name has ended, the name is looked up again.
-func withProcess(use, short string, f *format, tries int, do func(context.Context, *cobra.Command, introspect.View, banyan.PID) error) *cobra.Command {
+func withProcess(use, short string, f *format, tries int, do func(context.Context, *cobra.Command, ops.View, banyan.PID) error) *cobra.Command {
 	k := &connection{}
 	on := ""
 	c := &cobra.Command{
 		Use: use + " PROCESS", Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: k.completeProcesses,
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.look(c.Context(), f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), f, func(ctx context.Context, v ops.View) error {
 				var last banyan.PID
 				var ended error
 				for range tries {
@@ -187,7 +189,7 @@ func withProcess(use, short string, f *format, tries int, do func(context.Contex
 						return cmp.Or(ended, err)
 					}
 					err = about(ctx, v, pid.Node, func() error { return do(ctx, c, v, pid) })
-					if !errors.Is(err, introspect.ErrNoProcess) {
+					if !errors.Is(err, ops.ErrNoProcess) {
 						return err
 					}
 					last, ended = pid, err
@@ -207,7 +209,7 @@ func withProcess(use, short string, f *format, tries int, do func(context.Contex
 
 func procInfoCommand() *cobra.Command {
 	var f format
-	return withProcess("info", "Show details of a process", &f, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+	return withProcess("info", "Show details of a process", &f, lookTries, func(ctx context.Context, c *cobra.Command, v ops.View, pid banyan.PID) error {
 		d, err := v.Process(ctx, pid, 0)
 		if err != nil {
 			return err
@@ -235,7 +237,7 @@ func printFacts(w io.Writer, lines [][2]string) error {
 	return t.Flush()
 }
 
-func detailLines(d introspect.Detail, now time.Time) [][2]string {
+func detailLines(d ops.Detail, now time.Time) [][2]string {
 	join := func(pids ...banyan.PID) string {
 		var s []string
 		for _, p := range pids {
@@ -270,30 +272,30 @@ func detailLines(d introspect.Detail, now time.Time) [][2]string {
 	return list
 }
 
-func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command {
-	return withProcess(use, short, nil, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+func procTextCommand(use, short string, aspect ops.Aspect) *cobra.Command {
+	return withProcess(use, short, nil, lookTries, func(ctx context.Context, c *cobra.Command, v ops.View, pid banyan.PID) error {
 		d, err := v.Process(ctx, pid, aspect)
 		if err != nil {
 			return err
 		}
 		text := d.State
 		switch {
-		case aspect == introspect.WithStack && d.Stack == "" && d.Status != "idle":
+		case aspect == ops.WithStack && d.Stack == "" && d.Status != "idle":
 			return fmt.Errorf("%s is %s, but its stack was not found: it was between two messages, or the node has too many goroutines", pid, d.Status)
-		case aspect == introspect.WithStack && d.Stack == "":
+		case aspect == ops.WithStack && d.Stack == "":
 			return fmt.Errorf("%s is %s: it has no stack while it waits for messages", pid, d.Status)
-		case aspect == introspect.WithStack:
+		case aspect == ops.WithStack:
 			text = d.Stack
 		case d.NoState != "":
 			return fmt.Errorf("%s: %s", pid, d.NoState)
 		}
-		_, err = fmt.Fprintln(c.OutOrStdout(), printableLines(text))
+		_, err = fmt.Fprintln(c.OutOrStdout(), plaintext.Of(text))
 		return err
 	})
 }
 
-func procActCommand(do introspect.Action, short, did string) *cobra.Command {
-	return withProcess(string(do), short, nil, 1, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+func procActCommand(do ops.Action, short, did string) *cobra.Command {
+	return withProcess(string(do), short, nil, 1, func(ctx context.Context, c *cobra.Command, v ops.View, pid banyan.PID) error {
 		if err := v.Act(ctx, pid, do, signed(c.CommandPath())); err != nil {
 			return err
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
@@ -96,14 +96,14 @@ func TestLookAtSuccessor(t *testing.T) {
 	n, flags := shop(t)
 	first := spawnTill(t, n, "printer")
 	var asked []banyan.PID
-	c := withProcess("info", "", nil, lookTries, func(_ context.Context, _ *cobra.Command, _ introspect.View, pid banyan.PID) error {
+	c := withProcess("info", "", nil, lookTries, func(_ context.Context, _ *cobra.Command, _ ops.View, pid banyan.PID) error {
 		asked = append(asked, pid)
 		if pid != first {
 			return nil
 		}
 		n.Unregister("printer")
 		spawnTill(t, n, "printer")
-		return introspect.ErrNoProcess
+		return ops.ErrNoProcess
 	})
 	c.SetArgs(append(flags, "printer"))
 	if err := c.ExecuteContext(t.Context()); err != nil || len(asked) != 2 {
@@ -118,7 +118,7 @@ func TestJSONLines(t *testing.T) {
 	try(t, 0, `\{"pid":.*\}\n`, flags, "proc", "info", "till", "-o", "jsonl")
 	try(t, 0, `\{"node":.*\}\n`, flags, "tree", "-o", "jsonl")
 	try(t, 0, `(?s)\[\n  \{\n    "node":.*\]\n`, flags, "tree", "-o", "json")
-	list := []introspect.Tree{{Node: "b@host", Silent: "it is not reached"}}
+	list := []ops.Tree{{Node: "b@host", Silent: "it is not reached"}}
 	if err := printTreesJSON(&strings.Builder{}, format{name: "json"}, list); exitCode(err) != exitPartial {
 		t.Errorf("a silent node: %v", err)
 	}
@@ -138,7 +138,7 @@ func TestArgumentsAreExact(t *testing.T) {
 }
 
 func TestOneIsSingular(t *testing.T) {
-	b := introspect.Branch{PID: banyan.PID{Node: "a@host", ID: 4}, Restarts: 1, Queue: 1, LeftOut: 1}
+	b := ops.Branch{PID: banyan.PID{Node: "a@host", ID: 4}, Restarts: 1, Queue: 1, LeftOut: 1}
 	if have, want := remarks(b), "  (restarted 1 time, 1 message queued, 1 more child)"; have != want {
 		t.Errorf("%q, want %q", have, want)
 	}

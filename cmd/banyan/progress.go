@@ -7,6 +7,8 @@ import (
 	"io"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/plaintext"
 )
 
 const progressInterval = 2 * time.Second
@@ -23,7 +25,7 @@ func newProgressLog(w io.Writer) *progressLog { return &progressLog{w: w, last: 
 func (p *progressLog) print(message string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprintln(p.w, printableLines(message))
+	fmt.Fprintln(p.w, plaintext.Of(message))
 }
 
 // periodic prints at most one message per progressInterval, and drops the others.
@@ -32,6 +34,6 @@ func (p *progressLog) periodic(message string) {
 	defer p.mu.Unlock()
 	if time.Since(p.last) >= progressInterval {
 		p.last = time.Now()
-		fmt.Fprintln(p.w, printableLines(message))
+		fmt.Fprintln(p.w, plaintext.Of(message))
 	}
 }

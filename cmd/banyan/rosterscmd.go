@@ -10,9 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/introspect"
 )
 
 func rostersCommand() *cobra.Command {
@@ -35,7 +33,7 @@ not respond.`,
 			if len(args) == 0 && search != "" {
 				return usage("--search needs the name of a roster")
 			}
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
 				if len(args) == 0 {
 					return printRosters(ctx, c, f, v)
 				}
@@ -50,16 +48,16 @@ not respond.`,
 	return strict(c)
 }
 
-func printRosters(ctx context.Context, c *cobra.Command, f format, v introspect.View) error {
-	list, silent, err := friend.Of[introspect.View]().Rosters(ctx, v)
+func printRosters(ctx context.Context, c *cobra.Command, f format, v ops.View) error {
+	list, silent, err := v.Rosters(ctx)
 	if err != nil {
 		return err
 	}
 	head := []string{"ROSTER", "KEYS", "FAILING", "WAITING", "MOVING", "ON", "REASON"}
 	table := show(list, len(head), head, func(r ops.Roster) string { return r.Name }, func(r ops.Roster) []string {
-		var on []introspect.Share
+		var on []ops.Share
 		for _, node := range slices.Sorted(maps.Keys(r.Running)) {
-			on = append(on, introspect.Share{Node: node, N: r.Running[node]})
+			on = append(on, ops.Share{Node: node, N: r.Running[node]})
 		}
 		return []string{r.Name, known(r.Keys), known(r.Failing), known(r.Waiting), known(r.Moving), onNodes(on), r.Obstacle}
 	})
@@ -69,17 +67,17 @@ func printRosters(ctx context.Context, c *cobra.Command, f format, v introspect.
 	return partly(silent)
 }
 
-func printRosterKeys(ctx context.Context, c *cobra.Command, f format, v introspect.View, q ops.KeyQuery, most int) error {
+func printRosterKeys(ctx context.Context, c *cobra.Command, f format, v ops.View, q ops.KeyQuery, most int) error {
 	var (
 		keys   []ops.RosterKey
 		page   ops.RosterKeys
-		silent []introspect.Failure
+		silent []ops.Failure
 	)
 	for {
 		q.Limit = most - len(keys)
-		var missing []introspect.Failure
+		var missing []ops.Failure
 		var err error
-		page, missing, err = friend.Of[introspect.View]().RosterKeys(ctx, v, q)
+		page, missing, err = v.RosterKeys(ctx, q)
 		if err != nil {
 			return err
 		}

@@ -11,8 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
-	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func safeCommand() *cobra.Command {
@@ -34,7 +33,7 @@ out, 5 denied.`,
 			if k.node == "" {
 				k.node = args[0]
 			}
-			return k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), nil, func(ctx context.Context, v ops.View) error {
 				reasons, err := unsafeReasons(ctx, v, node)
 				switch {
 				case err != nil:
@@ -52,17 +51,17 @@ out, 5 denied.`,
 }
 
 // unsafeReasons are why a node may not be restarted.
-func unsafeReasons(ctx context.Context, v introspect.View, node banyan.Atom) (reasons []string, err error) {
+func unsafeReasons(ctx context.Context, v ops.View, node banyan.Atom) (reasons []string, err error) {
 	nodes, err := v.Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(nodes, func(n introspect.Node) bool { return n.Name == node }) {
+	if !slices.ContainsFunc(nodes, func(n ops.Node) bool { return n.Name == node }) {
 		return nil, coded{exitNotFound, fmt.Errorf("the cluster has no node named %s", node)}
 	}
-	more, err := storage.New(banyan.NodeOf(ctx)).Unsafe(ctx, node)
+	more, err := ops.DBAt(node).Unsafe(ctx)
 	if err != nil { // the node itself is asked, not the one of the view
 		return nil, fmt.Errorf("cannot check whether the database needs the node: %w", explain(node, err))
 	}
-	return append(introspect.Absent(nodes, node), more...), nil
+	return append(ops.Absent(nodes, node), more...), nil
 }

@@ -11,7 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/banyan-go/banyan/internal/plaintext"
 
 	"github.com/spf13/cobra"
 
@@ -213,20 +214,10 @@ func rowTable() rows[tableRow] {
 
 // printable is s if it cannot spoil a terminal or a table, else s in quotes.
 func printable(s string) string {
-	if strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) }) {
+	if strings.ContainsFunc(s, func(r rune) bool { return !plaintext.IsHarmless(r) }) {
 		return strconv.Quote(s)
 	}
 	return s
-}
-
-// printableLines is a text of several lines without what could spoil a terminal: other nodes may have written it.
-func printableLines(s string) string {
-	return strings.Map(func(r rune) rune {
-		if r == '\n' || r == '\t' || unicode.IsPrint(r) {
-			return r
-		}
-		return unicode.ReplacementChar
-	}, s)
 }
 
 // byteSize is a number of bytes for people.

@@ -12,19 +12,19 @@ import (
 	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // top is what "banyan top" shows, and what keys do to it. It knows no terminal, no clock and no network.
 type top struct {
 	picture
-	query         introspect.ProcessQuery
+	query         ops.ProcessQuery
 	width, height int
-	at            int                // the row that is chosen
-	paused        bool               // the picture stands still
-	typing        bool               // of the filter
-	killing       bool               // a yes is waited for
-	victim        introspect.Process // of that yes: rows may move meanwhile
+	at            int         // the row that is chosen
+	paused        bool        // the picture stands still
+	typing        bool        // of the filter
+	killing       bool        // a yes is waited for
+	victim        ops.Process // of that yes: rows may move meanwhile
 	detail        []string
 	from          int // the first line of it that is shown
 	said          string
@@ -43,28 +43,28 @@ const (
 )
 
 func newTop(now func() time.Time) *top {
-	return &top{query: introspect.ProcessQuery{Sort: introspect.ByQueue, Most: 200}, width: 80, height: 24, now: now}
+	return &top{query: ops.ProcessQuery{Sort: ops.ByQueue, Most: 200}, width: 80, height: 24, now: now}
 }
 
 // see takes a new picture. The same process stays chosen.
 func (t *top) see(p picture) {
 	was := t.chosen().PID
 	t.picture = p
-	if i := slices.IndexFunc(p.list.Rows, func(r introspect.Process) bool { return r.PID == was }); i >= 0 && t.at > 0 {
+	if i := slices.IndexFunc(p.list.Rows, func(r ops.Process) bool { return r.PID == was }); i >= 0 && t.at > 0 {
 		t.at = i
 	}
 	t.at = max(min(t.at, len(p.list.Rows)-1), 0)
 }
 
-func (t *top) chosen() introspect.Process {
+func (t *top) chosen() ops.Process {
 	if t.at < len(t.list.Rows) {
 		return t.list.Rows[t.at]
 	}
-	return introspect.Process{}
+	return ops.Process{}
 }
 
 // show has the details of a process take the screen.
-func (t *top) show(d introspect.Detail, err error) {
+func (t *top) show(d ops.Detail, err error) {
 	t.detail = nil
 	if err != nil {
 		t.said = err.Error()
@@ -164,8 +164,8 @@ func (t *top) command(key string) deed {
 	case "/", "\\", "f3", "f4":
 		t.typing = true
 	case "s", ">", "f6":
-		i := slices.Index(introspect.Orders, t.query.Sort)
-		t.query.Sort = introspect.Orders[(i+1)%len(introspect.Orders)]
+		i := slices.Index(ops.Orders, t.query.Sort)
+		t.query.Sort = ops.Orders[(i+1)%len(ops.Orders)]
 	case "n":
 		t.nextNode()
 	}
@@ -268,7 +268,7 @@ func (t *top) text() string {
 }
 
 // called is a process's name, or its number.
-func called(p introspect.Process) string {
+func called(p ops.Process) string {
 	if p.Name != "" {
 		return p.Name
 	}
@@ -276,18 +276,18 @@ func called(p introspect.Process) string {
 }
 
 // figure is the column beside the queue: what the processes are sorted by, if no other column shows it.
-func (t *top) figure() (head string, of func(introspect.Process) string) {
+func (t *top) figure() (head string, of func(ops.Process) string) {
 	switch t.query.Sort {
-	case introspect.ByOut:
-		return "OUT/S", func(p introspect.Process) string { return perSecond(p.Out) }
-	case introspect.ByTurns:
-		return "DONE/S", func(p introspect.Process) string { return perSecond(p.Turns) }
-	case introspect.ByGrowth:
-		return "GROWN", func(p introspect.Process) string { return known(p.Grown) }
-	case introspect.ByBytes:
-		return "BYTES", func(p introspect.Process) string { return known(p.Bytes) }
+	case ops.ByOut:
+		return "OUT/S", func(p ops.Process) string { return perSecond(p.Out) }
+	case ops.ByTurns:
+		return "DONE/S", func(p ops.Process) string { return perSecond(p.Turns) }
+	case ops.ByGrowth:
+		return "GROWN", func(p ops.Process) string { return known(p.Grown) }
+	case ops.ByBytes:
+		return "BYTES", func(p ops.Process) string { return known(p.Bytes) }
 	}
-	return "IN/S", func(p introspect.Process) string { return perSecond(p.In) }
+	return "IN/S", func(p ops.Process) string { return perSecond(p.In) }
 }
 
 // nodeLines lists the nodes, and their alarms as far as there is room.

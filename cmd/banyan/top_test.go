@@ -15,19 +15,19 @@ import (
 	tea "charm.land/bubbletea/v2"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 // seen is a picture of two nodes and three processes.
 func seen() picture {
-	row := func(id uint32, name string, queue int) introspect.Process {
-		return introspect.Process{PID: banyan.PID{Node: "a@host", ID: id, Serial: 1, Creation: 7}, Name: name, Kind: "*shop.Cart", Status: "idle", Queue: queue, In: 1.5}
+	row := func(id uint32, name string, queue int) ops.Process {
+		return ops.Process{PID: banyan.PID{Node: "a@host", ID: id, Serial: 1, Creation: 7}, Name: name, Kind: "*shop.Cart", Status: "idle", Queue: queue, In: 1.5}
 	}
-	return picture{nodes: []introspect.Node{
+	return picture{nodes: []ops.Node{
 		{Name: "a@host", State: "up", In: 12, Queue: 9, Processes: 3, Memory: 1 << 20, Alarms: []sysmon.Alarm{{Kind: sysmon.LongQueue, Text: "9 messages wait"}}},
 		{Name: "b@host", Silent: "it is not reached", In: -1, Queue: -1, Processes: -1, Memory: -1}},
-		list: introspect.Processes{Matching: 3, Rows: []introspect.Process{row(4, "till", 9), row(5, "cart\x1b[31m", 0), row(6, "", 0)}}}
+		list: ops.Processes{Matching: 3, Rows: []ops.Process{row(4, "till", 9), row(5, "cart\x1b[31m", 0), row(6, "", 0)}}}
 }
 
 func TestTop(t *testing.T) {
@@ -96,14 +96,14 @@ func TestTop(t *testing.T) {
 	if press("enter") != doDetail {
 		t.Error("Enter shows no details")
 	}
-	m.show(introspect.Detail{State: "{\n  left: 3\n}"}, nil)
+	m.show(ops.Detail{State: "{\n  left: 3\n}"}, nil)
 	has("details", "left: 3", "any key: back")
 	press("x")
-	m.show(introspect.Detail{State: strings.Repeat("line\n", 50) + "the end"}, nil)
+	m.show(ops.Detail{State: strings.Repeat("line\n", 50) + "the end"}, nil)
 	press("down", "pgup", "end")
 	has("the rest of long details", "the end", "any other key: back")
 	press("x")
-	m.show(introspect.Detail{}, errors.New("it has ended"))
+	m.show(ops.Detail{}, errors.New("it has ended"))
 	has("an error", "it has ended")
 	m.see(picture{err: errors.New("not reached")})
 	has("no answer", "no answer: not reached")
@@ -116,7 +116,7 @@ func TestTop(t *testing.T) {
 func TestTopSaysWhatIsMissing(t *testing.T) {
 	m := newTop(time.Now)
 	p := seen()
-	p.list.Silent = []introspect.Failure{{Node: "b@host", Why: "it is not reached"}}
+	p.list.Silent = []ops.Failure{{Node: "b@host", Why: "it is not reached"}}
 	p.taken = time.Date(2020, 1, 1, 3, 4, 5, 0, time.Local)
 	m.see(p)
 	for _, want := range []string{`(?m)^b@host +no answer +-$`, "at 03:04:05, without b@host"} {
@@ -168,7 +168,7 @@ func TestTopWantsAPause(t *testing.T) {
 func TestTopEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	s := &screenTop{top: newTop(time.Now), every: time.Hour, ask: func(introspect.ProcessQuery) picture {
+	s := &screenTop{top: newTop(time.Now), every: time.Hour, ask: func(ops.ProcessQuery) picture {
 		cancel()
 		return seen()
 	}}
@@ -185,8 +185,8 @@ func TestActionsAreSigned(t *testing.T) {
 	}
 	n, flags := shop(t)
 	sysmon.Start(n)
-	kill := actor(n.Context(t.Context()), introspect.Through(), time.Minute)
-	if err := kill(introspect.Process{PID: spawnTill(t, n, "first")}, introspect.Kill); err != nil {
+	kill := actor(n.Context(t.Context()), ops.Through(), time.Minute)
+	if err := kill(ops.Process{PID: spawnTill(t, n, "first")}, ops.Kill); err != nil {
 		t.Fatal(err)
 	}
 	spawnTill(t, n, "second")

@@ -13,7 +13,7 @@ import (
 	tea "charm.land/bubbletea/v2"
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func topCommand() *cobra.Command {
@@ -40,9 +40,9 @@ not respond.`,
 			if terminal {
 				k.timeout = forever
 			}
-			return k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error {
+			return k.look(c.Context(), nil, func(ctx context.Context, v ops.View) error {
 				m := newTop(time.Now)
-				ask := func(q introspect.ProcessQuery) picture { return take(ctx, v, q, patience) }
+				ask := func(q ops.ProcessQuery) picture { return take(ctx, v, q, patience) }
 				if !terminal {
 					p := ask(m.query)
 					if p.err != nil {
@@ -54,10 +54,10 @@ not respond.`,
 					return cmp.Or(err, partly(p.missing()))
 				}
 				return watch(ctx, &screenTop{top: m, ask: ask, act: actor(ctx, v, patience), every: every,
-					detail: func(p introspect.Process) (introspect.Detail, error) {
+					detail: func(p ops.Process) (ops.Detail, error) {
 						ctx, cancel := context.WithTimeout(ctx, patience)
 						defer cancel()
-						return v.Process(ctx, p.PID, introspect.WithState)
+						return v.Process(ctx, p.PID, ops.WithState)
 					}})
 			})
 		},
@@ -77,8 +77,8 @@ func watch(ctx context.Context, s *screenTop, opts ...tea.ProgramOption) error {
 }
 
 // actor does to processes what keys ask for, in the user's name.
-func actor(ctx context.Context, v introspect.View, patience time.Duration) func(introspect.Process, introspect.Action) error {
-	return func(p introspect.Process, do introspect.Action) error {
+func actor(ctx context.Context, v ops.View, patience time.Duration) func(ops.Process, ops.Action) error {
+	return func(p ops.Process, do ops.Action) error {
 		ctx, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()
 		return v.Act(ctx, p.PID, do, signed("banyan top"))
@@ -87,24 +87,24 @@ func actor(ctx context.Context, v introspect.View, patience time.Duration) func(
 
 // picture is what was seen at one moment.
 type picture struct {
-	nodes []introspect.Node
-	list  introspect.Processes
+	nodes []ops.Node
+	list  ops.Processes
 	err   error
 	taken time.Time
 }
 
 // missing are the nodes that one of its two answers lacks.
-func (p picture) missing() []introspect.Failure {
+func (p picture) missing() []ops.Failure {
 	list := slices.Clone(p.list.Silent)
 	for _, n := range p.nodes {
-		if n.Missing() && !slices.ContainsFunc(list, func(f introspect.Failure) bool { return f.Node == n.Name }) {
-			list = append(list, introspect.Failure{Node: n.Name, Why: n.Silent})
+		if n.Missing() && !slices.ContainsFunc(list, func(f ops.Failure) bool { return f.Node == n.Name }) {
+			list = append(list, ops.Failure{Node: n.Name, Why: n.Silent})
 		}
 	}
 	return list
 }
 
-func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery, patience time.Duration) (p picture) {
+func take(ctx context.Context, v ops.View, q ops.ProcessQuery, patience time.Duration) (p picture) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	p.nodes, p.err = v.Nodes(ctx)
@@ -118,9 +118,9 @@ func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery, pat
 // screenTop joins the picture, which knows no terminal, with the terminal.
 type screenTop struct {
 	top    *top
-	ask    func(introspect.ProcessQuery) picture
-	act    func(introspect.Process, introspect.Action) error
-	detail func(introspect.Process) (introspect.Detail, error)
+	ask    func(ops.ProcessQuery) picture
+	act    func(ops.Process, ops.Action) error
+	detail func(ops.Process) (ops.Detail, error)
 	every  time.Duration
 	turn   int  // changes with what is asked for: pictures of before come too late
 	wanted bool // by a key: the next picture is shown even while they stand still
@@ -137,7 +137,7 @@ type (
 		err  error
 	}
 	details struct {
-		d   introspect.Detail
+		d   ops.Detail
 		err error
 	}
 )
@@ -189,7 +189,7 @@ func (s *screenTop) Update(m tea.Msg) (tea.Model, tea.Cmd) {
 			return s, tea.Quit
 		case doKill:
 			p := t.victim
-			return s, func() tea.Msg { return acted{"killed " + called(p), s.act(p, introspect.Kill)} }
+			return s, func() tea.Msg { return acted{"killed " + called(p), s.act(p, ops.Kill)} }
 		case doDetail:
 			p := t.chosen()
 			return s, func() tea.Msg { d, err := s.detail(p); return details{d, err} }

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func treeCommand() *cobra.Command {
@@ -34,8 +34,8 @@ messages. Of more than ten similar children it prints only the first; -o wide pr
 					return err
 				}
 			}
-			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
-				var list []introspect.Tree
+			return k.look(c.Context(), &f, func(ctx context.Context, v ops.View) error {
+				var list []ops.Tree
 				err := about(ctx, v, on, func() (err error) { list, err = v.Trees(ctx, on); return err })
 				if err != nil {
 					return err
@@ -70,7 +70,7 @@ var number = regexp.MustCompile(`[0-9]+`)
 
 // fold leaves out brothers that differ from the one before them in the numbers of their names only, as the shards of
 // entities do. One with something to remark, as restarts, stays.
-func fold(list []introspect.Branch) (short []introspect.Branch) {
+func fold(list []ops.Branch) (short []ops.Branch) {
 	for len(list) > 0 {
 		size, looks := family(list)
 		alike, end := 1, size
@@ -86,7 +86,7 @@ func fold(list []introspect.Branch) (short []introspect.Branch) {
 		}
 		short = append(append(short, list[0]), fold(list[1:size])...)
 		if alike > maxAlike {
-			short = append(short, introspect.Branch{Depth: list[0].Depth, PID: list[0].PID, Name: fmt.Sprintf("and %d more like it", alike-1)})
+			short = append(short, ops.Branch{Depth: list[0].Depth, PID: list[0].PID, Name: fmt.Sprintf("and %d more like it", alike-1)})
 		}
 		list = list[end:]
 	}
@@ -94,7 +94,7 @@ func fold(list []introspect.Branch) (short []introspect.Branch) {
 }
 
 // family is how many branches the first one is with all below it, and what they look like.
-func family(list []introspect.Branch) (size int, looks string) {
+func family(list []ops.Branch) (size int, looks string) {
 	var b strings.Builder
 	for i, x := range list {
 		if i > 0 && x.Depth <= list[0].Depth {
@@ -107,21 +107,21 @@ func family(list []introspect.Branch) (size int, looks string) {
 }
 
 // silentTrees are the nodes that gave none.
-func silentTrees(list []introspect.Tree) (silent []introspect.Failure) {
+func silentTrees(list []ops.Tree) (silent []ops.Failure) {
 	for _, t := range list {
 		if t.Silent != "" {
-			silent = append(silent, introspect.Failure{Node: t.Node, Why: t.Silent})
+			silent = append(silent, ops.Failure{Node: t.Node, Why: t.Silent})
 		}
 	}
 	return silent
 }
 
 // printTreesJSON prints them for programs; as jsonl each node in one line.
-func printTreesJSON(w io.Writer, f format, list []introspect.Tree) error {
+func printTreesJSON(w io.Writer, f format, list []ops.Tree) error {
 	return cmp.Or(show(list, 0, nil, nil, nil).print(w, f), partly(silentTrees(list)))
 }
 
-func printTrees(w io.Writer, list []introspect.Tree) error {
+func printTrees(w io.Writer, list []ops.Tree) error {
 	var b strings.Builder
 	for _, t := range list {
 		if t.Silent != "" {
@@ -157,7 +157,7 @@ func printTrees(w io.Writer, list []introspect.Tree) error {
 }
 
 // remarks are what is worth a word about a branch.
-func remarks(b introspect.Branch) string {
+func remarks(b ops.Branch) string {
 	var s []string
 	if b.Supervisor && b.Strategy != "" {
 		s = append(s, b.Strategy)

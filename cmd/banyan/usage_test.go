@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/plaintext"
+
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan/cluster"
@@ -118,7 +120,7 @@ func TestLabelsDoNotSpoilTables(t *testing.T) {
 			t.Errorf("%s:\n%q\n%q", name, text, info.String())
 		}
 	}
-	if s := printableLines("a\n\tb\x1b[2J\u202e"); s != "a\n\tb\ufffd[2J\ufffd" {
+	if s := plaintext.Of("a\n\tb\x1b[2J\u202e"); s != "a\n\tb\ufffd[2J\ufffd" {
 		t.Errorf("%q", s)
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // acceptAdvice follows a restore of the cluster.
@@ -37,7 +37,7 @@ reversed, and needs --confirm. The exit code is 1 if the cluster was not restore
 				return usage("accept-timeouts lets runs undo their steps if the restore has lost their signals: " +
 					"send those again, then add --confirm")
 			}
-			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client ops.Workflows) error {
 				a, err := client.AcceptTimeouts(ctx)
 				if a.Restored.IsZero() {
 					return err
@@ -55,13 +55,13 @@ reversed, and needs --confirm. The exit code is 1 if the cluster was not restore
 	return strict(c)
 }
 
-func printAcceptance(a workflowops.Acceptance, out io.Writer, f format) error {
-	restored := func(a workflowops.Acceptance) string { return a.Restored.Format(time.RFC3339) }
-	return rows[workflowops.Acceptance]{
-		list:   []workflowops.Acceptance{a},
+func printAcceptance(a ops.Acceptance, out io.Writer, f format) error {
+	restored := func(a ops.Acceptance) string { return a.Restored.Format(time.RFC3339) }
+	return rows[ops.Acceptance]{
+		list:   []ops.Acceptance{a},
 		name:   restored,
 		head:   []string{"RESTORED", "CONTINUED"},
 		narrow: 2,
-		cols:   func(a workflowops.Acceptance) []string { return []string{restored(a), strconv.Itoa(a.Continued)} },
+		cols:   func(a ops.Acceptance) []string { return []string{restored(a), strconv.Itoa(a.Continued)} },
 	}.print(out, f)
 }

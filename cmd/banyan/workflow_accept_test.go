@@ -17,8 +17,6 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/internal/workflowops/backend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/workflow"
@@ -58,7 +56,6 @@ func (k acceptCluster) serve(flow place.Placed) {
 	p, err := place.Start(k.ctx, k.c[acceptNode], k.db, flow)
 	k.must(err)
 	k.t.Cleanup(p.Close)
-	k.must(workflowops.Serve(node, backend.Runs{}))
 	for {
 		if _, _, err := workflow.List(k.ctx, "", "", 1); !errors.Is(err, place.ErrIndexIncomplete) || k.ctx.Err() != nil {
 			return

@@ -11,28 +11,30 @@ import (
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/plaintext"
+
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
-func printRuns(list []workflowops.Run, out io.Writer, f format) error {
+func printRuns(list []ops.Run, out io.Writer, f format) error {
 	now := time.Now()
 	narrow := 6
-	if slices.ContainsFunc(list, func(r workflowops.Run) bool { return r.Parent != "" || r.ChildCount > 0 }) {
+	if slices.ContainsFunc(list, func(r ops.Run) bool { return r.Parent != "" || r.ChildCount > 0 }) {
 		narrow = 8
 	}
-	return rows[workflowops.Run]{list: list, narrow: narrow, name: func(r workflowops.Run) string { return r.Name },
+	return rows[ops.Run]{list: list, narrow: narrow, name: func(r ops.Run) string { return r.Name },
 		head: []string{"RUN", "STATUS", "AGE", "TOOK", "STEP", "ERROR", "PARENT", "CHILDREN"},
-		cols: func(r workflowops.Run) []string {
+		cols: func(r ops.Run) []string {
 			step := r.Step
 			if r.StepLimit != "" {
 				step += " (waiting for limit " + r.StepLimit + ")"
 			}
-			return []string{r.Name, r.Status, age(r.Started, now), timeTaken(r.Started, r.Finished), step,
+			return []string{r.Name, statusOfRun(r), age(r.Started, now), timeTaken(r.Started, r.Finished), step,
 				errorColumn(r.Cause(), f), r.Parent, fmt.Sprint(r.ChildCount)}
 		}}.print(out, f)
 }
 
-func printRun(r workflowops.Run, out io.Writer, f format) error {
+func printRun(r ops.Run, out io.Writer, f format) error {
 	switch f.name {
 	case "json":
 		e := json.NewEncoder(jsonOutput(out))
@@ -40,10 +42,10 @@ func printRun(r workflowops.Run, out io.Writer, f format) error {
 		e.SetIndent("", "  ")
 		return e.Encode(r)
 	case "jsonl", "name":
-		return printRuns([]workflowops.Run{r}, out, f)
+		return printRuns([]ops.Run{r}, out, f)
 	}
-	status := r.Status
-	if r.Canceled && status != "canceled" {
+	status := statusOfRun(r)
+	if r.Canceled && r.Status != "canceled" {
 		status += " (canceled)"
 	}
 	var head strings.Builder
@@ -66,14 +68,14 @@ func printRun(r workflowops.Run, out io.Writer, f format) error {
 	return err
 }
 
-func printSteps(r workflowops.Run, out io.Writer, f format) error {
+func printSteps(r ops.Run, out io.Writer, f format) error {
 	narrow := 8
 	if r.ChildCount > 0 {
 		narrow = 9
 	}
-	return rows[workflowops.Step]{list: r.Steps, narrow: narrow,
+	return rows[ops.Step]{list: r.Steps, narrow: narrow,
 		head: []string{"STEP", "KIND", "STATE", "STARTED", "TOOK", "DUE", "FAILURES", "ERROR", "CHILD"},
-		cols: func(s workflowops.Step) []string {
+		cols: func(s ops.Step) []string {
 			state := s.State
 			if s.Limit != "" {
 				state = "waiting for limit " + s.Limit
@@ -93,7 +95,7 @@ func printSteps(r workflowops.Run, out io.Writer, f format) error {
 }
 
 // printAttempts lists the attempts of the steps that have had more than one.
-func printAttempts(steps []workflowops.Step, out io.Writer, f format) error {
+func printAttempts(steps []ops.Step, out io.Writer, f format) error {
 	var list [][]string
 	for _, s := range steps {
 		if len(s.Attempts) < 2 {
@@ -117,13 +119,13 @@ func printAttempts(steps []workflowops.Step, out io.Writer, f format) error {
 		cols: func(cols []string) []string { return cols }}.print(out, f)
 }
 
-func valuesText(r workflowops.Run) string {
+func valuesText(r ops.Run) string {
 	var b strings.Builder
-	add := func(label string, v workflowops.Value) {
+	add := func(label string, v ops.Value) {
 		if v.Bytes == 0 {
 			return
 		}
-		fmt.Fprintf(&b, "\n%s: %s", label, printableLines(v.Text()))
+		fmt.Fprintf(&b, "\n%s: %s", label, plaintext.Of(v.Text()))
 		if v.IsCut() {
 			fmt.Fprintf(&b, "\n(truncated: the first %s of %s are shown)", byteSize(int64(len(v.Encoded))), byteSize(int64(v.Bytes)))
 		}
@@ -170,4 +172,11 @@ type runResultJSON struct {
 func printRunResults(list []runResultJSON, out io.Writer, f format) error {
 	return rows[runResultJSON]{list: list, bare: true, narrow: 2, name: func(r runResultJSON) string { return r.Name },
 		cols: func(r runResultJSON) []string { return []string{r.Result, r.Name} }}.print(out, f)
+}
+
+func statusOfRun(r ops.Run) string {
+	if r.Paused {
+		return r.Status + " (paused)"
+	}
+	return r.Status
 }

@@ -6,18 +6,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func TestPrintRun(t *testing.T) {
-	run := workflowops.Run{Name: "agent/1", ChildCount: 1, Steps: []workflowops.Step{
+	run := ops.Run{Name: "agent/1", ChildCount: 1, Steps: []ops.Step{
 		{Name: "ask", State: "ready", Limit: "model", OmittedAttempts: 7,
-			Attempts: []workflowops.Attempt{{State: "failed", Error: "busy\x1b[2J"}, {State: "interrupted"}}},
+			Attempts: []ops.Attempt{{State: "failed", Error: "busy\x1b[2J"}, {State: "interrupted"}}},
 		{Name: "tool", State: "waiting", Child: "tool/abc", ChildProblem: "panic"},
 		{Name: "next", State: "done", Signal: "stop"},
 	}}
-	run.Values = &workflowops.Values{Input: workflowops.Value{Encoded: `"abc`, Bytes: 900},
-		Steps: []workflowops.StepValues{{}, {}, {Name: "next", Result: workflowops.ValueOf([]byte("true"))}}}
+	run.Values = &ops.Values{Input: ops.Value{Encoded: `"abc`, Bytes: 900},
+		Steps: []ops.StepValues{{}, {}, {Name: "next", Result: ops.ValueOf([]byte("true"))}}}
 	var out strings.Builder
 	if err := printRun(run, &out, format{name: "table"}); err != nil {
 		t.Fatal(err)

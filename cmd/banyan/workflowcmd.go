@@ -15,8 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/entityview"
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func workflowCommand() *cobra.Command {
@@ -31,22 +30,22 @@ Exit codes: 0 success, 1 failed or already finished, 2 invalid usage, 3 no such 
 			return usage("workflow needs a subcommand: ls, get, retry, cancel, settle, abandon, delete or accept-timeouts")
 		},
 	}
-	c.AddCommand(runListCommand(), runGetCommand(), runActionCommand(workflowops.Retry, "retrying", &cobra.Command{
+	c.AddCommand(runListCommand(), runGetCommand(), runActionCommand(ops.RetryRun, "retrying", &cobra.Command{
 		Short: "Continue parked or failing runs now",
 		Long: `Retry calls the function of an unfinished run now, and does not wait for the outcome. A step that waits for a
 retry runs at once, and one that has parked the run gets new attempts. Finished steps are not repeated.`,
-	}), runActionCommand(workflowops.Cancel, "canceling", &cobra.Command{
+	}), runActionCommand(ops.CancelRun, "canceling", &cobra.Command{
 		Aliases: []string{"compensate"}, Short: "Cancel runs, and undo their steps",
 		Long: `Cancel ends the waits of a run and cancels its children. The run then undoes its steps; the command does not
 wait for that. An attempt that is under way is not interrupted, so the run may still complete.
 
 A parked run compensates too. If it must first know whether a step has taken effect, it attempts that step again.
 If it is then still parked, use "banyan workflow settle".`,
-	}), runSettleCommand(), runActionCommand(workflowops.Abandon, "abandoned", &cobra.Command{
+	}), runSettleCommand(), runActionCommand(ops.AbandonRun, "abandoned", &cobra.Command{
 		Short: "Finish runs without undoing their steps",
 		Long: `Abandon finishes a run at once as canceled, cancels its children, and undoes none of its own steps. Use it for
 a parked run that you have dealt with by other means. It cannot be reversed, and needs --confirm.`,
-	}), runActionCommand(workflowops.Delete, "deleted", &cobra.Command{
+	}), runActionCommand(ops.DeleteRun, "deleted", &cobra.Command{
 		Short: "Delete finished runs",
 		Long: `Delete removes a finished run before it expires, so that its id can start another. Cancel or abandon an unfinished
 run first. It cannot be reversed, and needs --confirm.`,
@@ -54,16 +53,16 @@ run first. It cannot be reversed, and needs --confirm.`,
 	return strict(c)
 }
 
-func (k *connection) askRuns(ctx context.Context, f *format, do func(context.Context, workflowops.Client) error) error {
-	return k.askJobs(ctx, f, func(ctx context.Context, _ entityview.Source, nodes []string) error {
-		switch err := do(ctx, workflowops.Client{Nodes: nodes}); {
-		case errors.Is(err, workflowops.ErrUnavailable) && !errors.Is(err, banyan.ErrNotUnderstood):
+func (k *connection) askRuns(ctx context.Context, f *format, do func(context.Context, ops.Workflows) error) error {
+	return k.askJobs(ctx, f, func(ctx context.Context, nodes ops.Places) error {
+		switch err := do(ctx, ops.Workflows{Nodes: nodes}); {
+		case errors.Is(err, ops.ErrRunsUnavailable) && !errors.Is(err, banyan.ErrNotUnderstood):
 			return coded{exitUnreachable, explained{fmt.Errorf(`%w (see "banyan node ls" and "banyan db status")`, err)}}
-		case errors.Is(err, workflowops.ErrNotReady):
+		case errors.Is(err, ops.ErrRunsNotReady):
 			return coded{exitUnreachable, explained{fmt.Errorf(`%w (see "banyan entity indexes banyan_workflow")`, err)}}
-		case errors.Is(err, workflowops.ErrNoWorkflows):
+		case errors.Is(err, ops.ErrNoWorkflows):
 			return coded{exitNotFound, err}
-		case errors.Is(err, workflowops.ErrNotFound) && exitCode(err) != exitUnreachable:
+		case errors.Is(err, ops.ErrNoRun) && exitCode(err) != exitUnreachable:
 			return coded{exitNotFound, fmt.Errorf(`%w (finished runs expire; see "banyan workflow ls")`, err)}
 		default:
 			return explain(banyan.Atom(nodes[0]), err)
@@ -73,7 +72,7 @@ func (k *connection) askRuns(ctx context.Context, f *format, do func(context.Con
 
 func runNames(_ *cobra.Command, args []string) error {
 	for _, name := range args {
-		if !workflowops.ValidName(name) {
+		if !ops.ValidRunName(name) {
 			return fmt.Errorf("invalid run %.200q: want WORKFLOW/ID", name)
 		}
 	}
@@ -83,9 +82,9 @@ func runNames(_ *cobra.Command, args []string) error {
 func runListCommand() *cobra.Command {
 	var k connection
 	var f format
-	var filter workflowops.Filter
+	var filter ops.RunFilter
 	var most int
-	statuses := strings.Join(workflowops.Statuses, ", ")
+	statuses := strings.Join(ops.RunStatuses, ", ")
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List runs by workflow, status and id prefix", Args: cobra.NoArgs,
 		Long: `Ls lists runs by status, the parked ones first, and then from newest to oldest. STEP is the current step. ERROR
@@ -96,7 +95,7 @@ Output for scripts has all children, unless you pass --workflow, --prefix or --c
 		Example: `  banyan workflow ls --status parked -o wide --node a@127.0.0.1
   banyan workflow ls --workflow order --prefix eu- --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if c.Flags().Changed("status") && !slices.Contains(workflowops.Statuses, filter.Status) {
+			if c.Flags().Changed("status") && !slices.Contains(ops.RunStatuses, filter.Status) {
 				return usage("invalid --status %q: want one of %s", filter.Status, statuses)
 			}
 			if c.Flags().Changed("workflow") && filter.Workflow == "" { // an unset shell variable must not select all runs
@@ -112,7 +111,7 @@ Output for scripts has all children, unless you pass --workflow, --prefix or --c
 			if err := filter.Check(); err != nil {
 				return coded{exitUsage, err}
 			}
-			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client ops.Workflows) error {
 				list, err := client.Find(ctx, filter, "", cmp.Or(most, maxListedRuns), maxListedRuns)
 				if err != nil {
 					return err
@@ -126,14 +125,14 @@ Output for scripts has all children, unless you pass --workflow, --prefix or --c
 	f.flags(c)
 	c.Flags().StringVar(&filter.Workflow, "workflow", "", "select only the runs of the workflow with this `name`")
 	c.Flags().StringVar(&filter.Status, "status", "", "select only this status: "+statuses)
-	offer(c, "status", workflowops.Statuses...)
+	offer(c, "status", ops.RunStatuses...)
 	c.Flags().StringVar(&filter.IDPrefix, "prefix", "", "select only the runs whose id starts with this `text`")
 	c.Flags().BoolVar(&filter.Children, "children", false, "list all child runs too")
 	c.Flags().IntVarP(&most, "most", "n", 100, fmt.Sprint("maximum number of runs; 0 means ", maxListedRuns))
 	return strict(c)
 }
 
-func printListNotes(c *cobra.Command, list workflowops.Listing, filter workflowops.Filter) {
+func printListNotes(c *cobra.Command, list ops.RunListing, filter ops.RunFilter) {
 	if list.Unindexed {
 		c.PrintErrln("banyan: children are listed too, until the stored runs are indexed")
 	}
@@ -161,7 +160,7 @@ or the next attempt. Steps that were retried are followed by their attempts. -o 
 after 64 KiB, or earlier if all together exceed 512 KiB.`,
 		Example: "  banyan workflow get order/1042 --values --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client ops.Workflows) error {
 				get := client.Get
 				if values {
 					get = client.GetWithValues
@@ -186,7 +185,7 @@ after 64 KiB, or earlier if all together exceed 512 KiB.`,
 func runSettleCommand() *cobra.Command {
 	var k connection
 	var f format
-	var s workflowops.Settlement
+	var s ops.Settlement
 	var notDone bool
 	c := &cobra.Command{
 		Use: "settle WORKFLOW/ID STEP {--done [--result JSON] | --not-done}", Short: "State whether a step in doubt has taken effect",
@@ -212,7 +211,7 @@ The undo of a step is named "STEP (undo)": --done skips it, and --not-done runs 
 			case hasResult && !json.Valid([]byte(s.Result)):
 				return usage(`invalid --result %.50q: want JSON, such as '"text"', 42 or '{"ID": "p1"}'`, s.Result)
 			}
-			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client ops.Workflows) error {
 				if err := client.Settle(ctx, s); err != nil {
 					return fmt.Errorf("settle %q: %w", s.Run, err)
 				}
@@ -229,13 +228,13 @@ The undo of a step is named "STEP (undo)": --done skips it, and --not-done runs 
 }
 
 // runRisks has the actions that need --confirm.
-var runRisks = map[workflowops.Action]string{
-	workflowops.Abandon: "does not undo the steps of a run",
-	workflowops.Delete:  "lets a repeated start run the workflow again",
+var runRisks = map[ops.RunAction]string{
+	ops.AbandonRun: "does not undo the steps of a run",
+	ops.DeleteRun:  "lets a repeated start run the workflow again",
 }
 
 // runActionCommand completes c. It continues after a run that is missing or has finished, as runs of a list may have.
-func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *cobra.Command {
+func runActionCommand(do ops.RunAction, result string, c *cobra.Command) *cobra.Command {
 	var k connection
 	var f format
 	c.Use, c.Example = string(do)+" WORKFLOW/ID...", "  banyan workflow "+string(do)+" order/1042 --node a@127.0.0.1"
@@ -250,7 +249,7 @@ func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *c
 		if !confirmed {
 			return usage(`%s %s: check with "banyan workflow get", then add --confirm`, do, risk)
 		}
-		return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+		return k.askRuns(c.Context(), &f, func(ctx context.Context, client ops.Workflows) error {
 			var done []runResultJSON
 			var errs []error
 			for _, name := range args {
@@ -260,7 +259,7 @@ func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *c
 					continue
 				}
 				errs = append(errs, fmt.Errorf("%s %q: %w", do, name, err))
-				if !errors.Is(err, workflowops.ErrNotFound) && !errors.Is(err, workflowops.ErrFinished) {
+				if !errors.Is(err, ops.ErrNoRun) && !errors.Is(err, ops.ErrRunFinished) {
 					break
 				}
 			}

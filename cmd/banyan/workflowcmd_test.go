@@ -16,8 +16,6 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/internal/workflowops/backend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -69,7 +67,6 @@ func TestWorkflowCommands(t *testing.T) {
 	p, err := place.Start(ctx, k.c[a], d, order)
 	check(err)
 	defer p.Close()
-	check(workflowops.Serve(k.nodes[a], backend.Runs{}))
 	await := func(id string, status workflow.Status) {
 		t.Helper()
 		for info, err := range order.Of(id).Watch(ctx) {

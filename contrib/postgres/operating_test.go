@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/internal/test/conformance"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 )
 
@@ -23,7 +22,7 @@ func TestOutageShowsInMetricsAndNamesTheHost(t *testing.T) {
 	c := conformance.Start(t, at(url), 1, "-log-level", "error")
 	deposit(t, c, 0, 5, 5)
 	node := c.Nodes[0]
-	handler := metrics.Handler(node.Node, metrics.Options{Storage: storage.New(node.Node)})
+	handler := metrics.Handler(node.Node, metrics.Options{})
 	expectUp := func(up int) {
 		conformance.Eventually(t, func() error {
 			w := httptest.NewRecorder()

@@ -48,32 +48,30 @@ var rooms = []room{
 	{"task", []string{""}, behaviours},
 	{"ets", []string{"", "internal/codec"}, "tables inside one node need the runtime, and the codec for their files"},
 	{"pg", []string{"", "etf"}, middle},
+	{"internal/ops", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "sysmon", "internal/pace"}, "the layers above register with it, so that tools need not link them"},
 	{"erlfile", []string{"etf"}, "files of Erlang are terms"},
 	{"internal/erltools", []string{"", "etf", "dist", "ets", "rpc"}, "Erlang's tools read a node by rpc"},
 	{"pubsub", []string{"", "etf", "pg", "internal/succession"}, "topics need the runtime and the term format, so that entities and services can use them"},
 	{"rpc", []string{"", "etf", "dist", "internal/errclass"}, middle},
 	{"erlio", []string{"", "etf"}, middle},
 	{"global", []string{"", "etf", "dist"}, middle},
-	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
-	{"db", []string{"", "etf", "supervisor", "internal/codec", "internal/pressure"}, middle},
+	{"cluster", []string{"", "internal/ops", "dist", "internal/clockguard"}, middle},
+	{"db", []string{"", "internal/ops", "etf", "supervisor", "internal/codec", "internal/pressure"}, middle},
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"db/internal/proof/planted", []string{"internal/test"}, "it has the bugs that tests inject into the database"},
-	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure", "internal/leftover", "internal/pace", "internal/retire"}, middle},
-	{"roster", []string{"", "cluster", "dist", "supervisor", "internal/codec", "internal/leftover", "internal/pace", "internal/succession"}, "it is part of the first layer, and needs no database"},
-	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/leftover", "internal/pace", "internal/pressure", leaves}, middle},
-	{"workflow", []string{"", "place", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace"}, "a run is an entity, and its function runs in a job"},
-	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
-	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
+	{"route", []string{"", "internal/ops", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure", "internal/leftover", "internal/pace", "internal/retire"}, middle},
+	{"roster", []string{"", "internal/ops", "cluster", "dist", "supervisor", "internal/codec", "internal/leftover", "internal/pace", "internal/succession"}, "it is part of the first layer, and needs no database"},
+	{"place", []string{"", "internal/ops", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/leftover", "internal/pace", "internal/pressure", leaves}, middle},
+	{"workflow", []string{"", "internal/ops", "place", "internal/codec", "internal/errclass", "internal/failure", "internal/itemcodec", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
 	{"internal/httpserve", []string{"sysmon", "internal/pace"}, "boot and service share it, so it must not link the database"},
 	{"boot", []string{"", "internal/httpserve", "app", "supervisor", "dist", "cluster", "pg", "sysmon", "health", "observer"}, "it starts a node for programs without a database"},
 	{"boot/boottest", []string{"", "boot", "banyantest", "cluster"}, "it runs the nodes of boot in tests"},
-	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
-	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
-	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
-	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
-	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
-	{"service", []string{"", "internal/httpserve", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", "internal/failure", "internal/pace", "internal/pressure", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
+	{"introspect", []string{"", "internal/ops"}, tools},
+	{"health", []string{"", "internal/ops"}, tools},
+	{"metrics", []string{"", "dist", "cluster", "internal/ops", "sysmon"}, tools},
+	{"observer", []string{"", "ets", "internal/ops", "sysmon"}, tools},
+	{"service", []string{"", "internal/ops", "internal/httpserve", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", "internal/failure", "internal/pace", "internal/pressure", leaves, "dist", "cluster", "pg", "db", "place", "health", "metrics", "observer", "sysmon", "workflow"}, "it starts what a service is made of"},
 	{"registry", []string{"", "place", "service", "internal/failure", "internal/pressure"}, "its keys are entities, and its connections close when a service drains"},
 	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "place", "service"}, "it runs placed processes in tests"},
 	{"internal/seam", []string{"", "place", "service", "internal/codec", "internal/failure"}, "the contrib modules call it"},
@@ -90,7 +88,7 @@ var rooms = []room{
 const (
 	everything = "*" // every room that is not in never
 	behaviours = "behaviours stand on the runtime alone, so that any one can be left out, and work on one node without a network"
-	looks      = "what looks at the runtime stands on all of it, and nothing of the runtime on that"
+	tools      = "tools get their data from package ops, so that they link no database"
 	middle     = "imports point downwards: the runtime and etf, dist, then pg, rpc, erlio, global and cluster, then db and route"
 )
 
@@ -270,7 +268,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 				t.Errorf("%s depends on %s by way of %v, without package db", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 			switch r, _ := roomOf(p.rel()); r.path {
-			case "db", "db/internal/proof/faults", "place", "workflow", "registry", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
+			case "db", "db/internal/proof/faults", "place", "workflow", "registry", "internal/seam", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
 				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}

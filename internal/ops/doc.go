@@ -1,7 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ops declares what operators see of a layer, and the backend that provides it. The layer sets its backend as a
-// node-local value when it starts. So the command and the observer need no option, and do not link the layer.
+// Package ops is the operator plane: the data and the actions of the command, the observer, metrics and health.
 //
-// The types are maps on the wire, and may gain fields.
+// It has a client and a backend for each layer. A layer registers its backend when it starts, so a tool needs no
+// option, and links no layer that it only looks at:
+//
+//	Layer      Client      Backend             Found as
+//	runtime    View        inspector           a process that the first query starts
+//	cluster    View        ClusterBackend      a node-local value
+//	route      View        RouteBackend        a node-local value
+//	roster     View        RosterBackend       a node-local value
+//	db         DB          DatabaseBackend     the state of the process DatabaseFeature
+//	place      Place       PlaceBackend        the state of the process PlaceFeature
+//	workflow   Workflows   WorkflowBackend     the process WorkflowFeature
+//
+// A context must carry the local node. All functions are safe for concurrent use.
+//
+// # Results
+//
+// Every result is bounded, and says what it omits, usually in a field LeftOut. A field of type []Failure lists the
+// nodes that could not be asked, so an empty result means "none" only if that field is empty too. An unknown number is
+// negative. [Health.Verdict] is the only judge of a cluster's health.
+//
+// # Adding a figure
+//
+// Add a field to the type in this package, and set it in the layer. It is then in the JSON of the observer. Types are
+// maps on the wire unless they are registered as tuples, so an older node ignores the field, and reports zero.
+// Messages have the wire names of the packages that first declared them.
 package ops

@@ -6,11 +6,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan"
 )
-
-// RosterFeature counts as a registered name on a node that has a RosterBackend.
-const RosterFeature term.Atom = "banyan_rosters"
 
 // RosterBackend is set by package roster. Its methods return nothing for a roster that the node does not run.
 type RosterBackend interface {
@@ -29,8 +26,8 @@ type Roster struct {
 	Failing  int
 	Waiting  int
 	Moving   int
-	Running  map[term.Atom]int // by node, including those that are moving
-	Obstacle string            // why the node that reports it starts no keys
+	Running  map[banyan.Atom]int // by node, including those that are moving
+	Obstacle string              // why the node that reports it starts no keys
 }
 
 // KeyStatus is what a key is doing.
@@ -81,9 +78,9 @@ type RosterKeys struct {
 type RosterKey struct {
 	Key     string
 	Status  KeyStatus
-	PID     term.PID  // zero unless it runs
-	Node    term.Atom // on which it runs, or else is to start; "" if there is none
-	Target  term.Atom // to which it is moving
+	PID     banyan.PID  // zero unless it runs
+	Node    banyan.Atom // on which it runs, or else is to start; "" if there is none
+	Target  banyan.Atom // to which it is moving
 	History KeyHistory
 }
 

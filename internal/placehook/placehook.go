@@ -5,15 +5,7 @@ package placehook
 import (
 	"reflect"
 	"time"
-
-	"github.com/banyan-go/banyan/internal/latency"
 )
-
-// LatencyReports are the recent latencies of several nodes.
-type LatencyReports struct {
-	Nodes  []latency.Report
-	Silent []string // nodes that did not answer, or run an older build
-}
 
 // Target is a kind of entities or a singleton, without the type of its state.
 type Target struct {

@@ -23,5 +23,14 @@ func Of(s string) string {
 }
 
 func harmful(r rune) bool {
-	return r != '\n' && r != '\t' && !unicode.IsPrint(r) && !unicode.IsSpace(r) || r == '\u0085' || r == '\r'
+	return r != '\n' && r != '\t' && !IsHarmless(r)
+}
+
+// IsHarmless reports whether a character can be shown within a line without affecting other text.
+func IsHarmless(r rune) bool {
+	switch r {
+	case '\u200c', '\u200d', '\u00ad': // Persian, Sinhala and emoji need the joiners
+		return true
+	}
+	return !unicode.In(r, unicode.Cc, unicode.Cf, unicode.Zl, unicode.Zp)
 }

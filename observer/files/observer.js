@@ -27,7 +27,11 @@ function alike(at, want) {
 }
 
 function morph(old, now) {
-  if (old.nodeName === "FORM" && old.querySelector(":is(input, select, textarea):focus")) return; // somebody types there
+  if (old.nodeName === "FORM" && old.querySelector(":is(input, select, textarea):focus")) { // somebody types there
+    const buttons = now.querySelectorAll("button");
+    old.querySelectorAll("button").forEach((b, i) => { b.disabled = buttons[i]?.disabled ?? b.disabled; });
+    return;
+  }
   for (const a of [...old.attributes]) if (!now.hasAttribute(a.name) && a.name !== "open") old.removeAttribute(a.name);
   for (const a of now.attributes) if (a.name !== "open" && old.getAttribute(a.name) !== a.value) old.setAttribute(a.name, a.value);
   const keyed = new Map();

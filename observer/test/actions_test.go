@@ -13,15 +13,15 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/observer"
-	"github.com/banyan-go/banyan/place"
 )
 
 func TestSuspendAnEntity(t *testing.T) {
 	withSite(t, func(s site) {
 		call(s, wallets.Of("ann"), setNote{"before"})
-		info, err := place.At("n0@sim").Entity(s.On(0), "wallet", "ann")
+		info, err := ops.PlaceAt("n0@sim").Entity(s.On(0), "wallet", "ann")
 		harness.Check(t, err)
 		act := func(do string) {
 			s.post(observer.Operator, url.Values{"do": {do}, "pid": {info.PID.String()}}, "same-origin", 303)

@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -98,7 +97,7 @@ func withSite(t *testing.T, f func(site)) {
 func newSite(t *testing.T, c *servicetest.Cluster) site {
 	n := c.Service(0).Node
 	sysmon.Start(c.Service(1).Node) // records the actions
-	o := observer.Options{Storage: storage.New(n), Through: []banyan.Atom{c.Service(1).Node.Name()}}
+	o := observer.Options{Through: []banyan.Atom{c.Service(1).Node.Name()}}
 	for _, role := range []observer.Role{observer.Viewer, observer.Inspector, observer.Operator} {
 		o.Users = append(o.Users, observer.User{Name: "the " + role.String(), Secret: secretOf(role), Role: role})
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -54,7 +53,7 @@ func expectMenu(t *testing.T, h http.Handler, want string) {
 func TestPagesWithoutPlaceOrDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := banyantest.Node(t)
-		h := observer.New(n, observer.Options{Storage: storage.New(n), Local: observer.Inspector})
+		h := observer.New(n, observer.Options{Local: observer.Inspector})
 		expectMenu(t, h, "")
 		visit(t, h, "/entities", 200, "No node declares an entity kind")
 		visit(t, h, "/job-queues", 200, "No node has a job type")
@@ -74,17 +73,16 @@ func TestPagesWithoutPlaceOrDatabase(t *testing.T) {
 	})
 }
 
-// The page needs neither package place nor a Storage, and the database may start later and on another node.
+// The page does not need package place, and the database may start later and on another node.
 func TestDatabasePageWithOnlyDB(t *testing.T) {
 	for _, at := range []string{"db@sim", "web@sim"} {
 		synctest.Test(t, func(t *testing.T) {
 			sim := banyantest.Cluster(t, banyantest.Nodes("db@sim", "web@sim"))
 			sim.Connect()
 			n := sim.Node(at)
-			bare := observer.New(n, observer.Options{Local: observer.Inspector})
-			full := observer.New(n, observer.Options{Local: observer.Inspector, Storage: storage.New(n)})
-			expectMenu(t, bare, "")
-			visit(t, bare, "/database", 200, "runs a database")
+			h := observer.New(n, observer.Options{Local: observer.Inspector})
+			expectMenu(t, h, "")
+			visit(t, h, "/database", 200, "runs a database")
 
 			d, err := db.Start(t.Context(), sim.Node("db@sim"), db.Options{Expect: []banyan.Atom{"db@sim"}})
 			if err != nil {
@@ -101,19 +99,15 @@ func TestDatabasePageWithOnlyDB(t *testing.T) {
 				}
 			}
 			<-time.After(10 * time.Second)
-			for _, h := range []http.Handler{bare, full} {
-				expectMenu(t, h, "Database")
-				visit(t, h, "/database", 200, "db@sim", "Raft groups", "checks_a",
-					">"+db.Disk.String()+"<", ">"+db.RAM.String()+"<", strings.ReplaceAll(db.DiskRAM.String(), "+", "&#43;"))
-			}
-			visit(t, full, "/database", 200, "/rows?table=checks_a")
-			visit(t, full, "/rows?table=checks_a", 200, "reachable")
-			visit(t, bare, "/database", 200, "storage.New(node)")
-			visit(t, bare, "/rows?table=checks_a", 404, "storage.New(node)")
+			expectMenu(t, h, "Database")
+			visit(t, h, "/database", 200, "db@sim", "Raft groups", "checks_a",
+				">"+db.Disk.String()+"<", ">"+db.RAM.String()+"<", strings.ReplaceAll(db.DiskRAM.String(), "+", "&#43;"))
+			visit(t, h, "/database", 200, "/rows?table=checks_a")
+			visit(t, h, "/rows?table=checks_a", 200, "reachable")
 
 			sim.Isolate("web@sim")
 			<-time.After(5 * time.Second)
-			expectMenu(t, bare, "Database")
+			expectMenu(t, h, "Database")
 		})
 	}
 }
@@ -124,8 +118,8 @@ func TestMenuFollowsOtherNodes(t *testing.T) {
 		ctx := c.Dial("web@sim")
 		n := banyan.NodeOf(ctx)
 		via := []banyan.Atom{c.Service(0).Node.Name()}
-		expectMenu(t, observer.New(n, observer.Options{Storage: storage.New(n), Through: via}), "Service: Entities Jobs Database")
-		h := observer.New(n, observer.Options{Storage: storage.New(n)})
+		expectMenu(t, observer.New(n, observer.Options{Through: via}), "Service: Entities Jobs Database")
+		h := observer.New(n, observer.Options{})
 		expectMenu(t, h, "Service: Entities Jobs Database")
 		visit(t, h, "/entities", 200, "wallet")
 		visit(t, h, "/latency", 200, "Wake-ups", "Calls to servers")

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/workflow"
@@ -205,7 +204,6 @@ func TestRefusalsNameTheRemedy(t *testing.T) {
 			hidden + "-input":                {Local: observer.Operator},
 			"Options.Authenticate assigns":   {Authenticate: viewer},
 		} {
-			o.Storage = storage.New(node)
 			r := httptest.NewRequest("GET", "http://localhost"+page, nil)
 			h := observer.New(node, o)
 			r.Header.Set("Authorization", "Bearer "+h.Secret())

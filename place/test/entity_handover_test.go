@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -196,7 +197,7 @@ func TestDrainUnderCalls(t *testing.T) {
 			}
 		}
 		t.Log(longest)
-		report, err := place.At("n0@sim").AllEntities(s.ctx("n0@sim"), 0)
+		report, err := ops.PlaceAt("n0@sim").AllEntities(s.ctx("n0@sim"), 0)
 		must(t, err)
 		for _, f := range report.List {
 			if f.Node != "n2@sim" && (f.Shards != 12 || f.Moves != 4) || f.Node == "n2@sim" && f.Shards+f.Awake != 0 {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -47,7 +48,7 @@ func TestEntitiesSleepWhenMemoryIsShort(t *testing.T) {
 			t.Error("one without a saved state sleeps")
 		}
 		for i, want := range map[int]string{0: "it sleeps", many - 1: "it is awake"} {
-			if e, err := place.At("n1@sim").Entity(s.ctx("n1@sim"), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
+			if e, err := ops.PlaceAt("n1@sim").Entity(s.ctx("n1@sim"), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
 				t.Errorf("%d: %+v, %v", i, e, err)
 			}
 		}

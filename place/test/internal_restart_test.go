@@ -16,7 +16,6 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/route"
@@ -65,9 +64,6 @@ func runWorkload(t *testing.T, f func(*workload)) {
 	w.job = w.jobs.job("receipt")
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		w.c = c
-		for node := range 3 {
-			must(t, workflowops.Serve(c.Service(node).Node, nil))
-		}
 		ctx, cancel := context.WithCancel(c.On(0))
 		defer cancel()
 		go w.watch(ctx)

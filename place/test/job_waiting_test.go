@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -46,10 +47,10 @@ func expectCents(t *testing.T, ctx context.Context, key string, want int) {
 }
 
 // jobCounts returns the statistics of a job type, and its work with the state waiting, on all of two nodes.
-func jobCounts(t *testing.T, c *servicetest.Cluster, name string) (sum place.JobStats, waiting []place.Work) {
+func jobCounts(t *testing.T, c *servicetest.Cluster, name string) (sum ops.JobStats, waiting []ops.Work) {
 	t.Helper()
 	for node := range 2 {
-		types, err := nodeOf(c, node).Jobs(c.On(node))
+		types, err := operatorOf(c, node).Jobs(c.On(node))
 		must(t, err)
 		for _, j := range types {
 			if j.Name == name {
@@ -57,7 +58,7 @@ func jobCounts(t *testing.T, c *servicetest.Cluster, name string) (sum place.Job
 				sum.Retrying += j.Retrying
 			}
 		}
-		work, _, err := nodeOf(c, node).Work(c.On(node), place.WorkFilter{Name: name, State: place.WorkWaiting}, 0)
+		work, _, err := operatorOf(c, node).Work(c.On(node), ops.WorkFilter{Name: name, State: ops.WorkWaiting}, 0)
 		must(t, err)
 		waiting = append(waiting, work...)
 	}
@@ -320,7 +321,7 @@ func TestWaitingReminderIsListed(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		expect := func(want int) {
 			t.Helper()
-			work, _, err := nodeOf(c, 0).Work(c.On(0), place.WorkFilter{State: place.WorkWaiting}, 0)
+			work, _, err := operatorOf(c, 0).Work(c.On(0), ops.WorkFilter{State: ops.WorkWaiting}, 0)
 			must(t, err)
 			if posts := c.Service(0).Placer.Outbox().Posts; posts != want || len(work) != want || want > 0 && work[0].Named != "ring" {
 				t.Errorf("got %d posts and the list %+v, want %d", posts, work, want)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -53,6 +54,10 @@ func inTurn(t *testing.T, c *servicetest.Cluster, to banyan.Dest[*fund], f func(
 	must(t, turnOf(c.On(0), to, func(_ *fund, self *banyan.Self) error { return f(self) }))
 }
 
+func operatorOf(c *servicetest.Cluster, node int) ops.Place {
+	return ops.PlaceAt(banyan.NodeOf(c.On(node)).Name())
+}
+
 func nodeOf(c *servicetest.Cluster, node int) place.Remote {
 	return place.At(banyan.NodeOf(c.On(node)).Name())
 }
@@ -78,7 +83,7 @@ func TestNamedWorkIsReplacedAndCanceled(t *testing.T) {
 		must(t, job.Cancel(c.On(1), "n"))
 		var pending []string
 		for node := range 3 {
-			list, _, err := nodeOf(c, node).Work(c.On(0), place.WorkFilter{}, 10)
+			list, _, err := operatorOf(c, node).Work(c.On(0), ops.WorkFilter{}, 10)
 			must(t, err)
 			for _, w := range list {
 				pending = append(pending, w.JSON+string(w.State))
@@ -310,7 +315,7 @@ func TestPauseAndUrgent(t *testing.T) {
 		c.Kill(1)
 		c.Pass(20 * time.Second)
 		ran.expect(t)
-		holder := nodeOf(c, c.Where(funds, "a"))
+		holder := operatorOf(c, c.Where(funds, "a"))
 		if list, err := holder.Jobs(c.On(0)); err != nil || len(list) != 1 || list[0].Waiting != 3 || !list[0].Paused {
 			t.Error(list, err)
 		}

@@ -67,7 +67,7 @@ func TestFailingEntryHoldsUpOnlyItsKey(t *testing.T) {
 		if a := letters["room:a"]; len(letters) != 2 || a.Name != "consumer/sink" || !strings.Contains(a.Error, "refuses") {
 			t.Fatalf("got the dead letters %+v", letters)
 		}
-		stats, err := nodeOf(c, c.Where(rooms.kind, "a")).Consumers(ctx)
+		stats, err := operatorOf(c, c.Where(rooms.kind, "a")).Consumers(ctx)
 		if err != nil || stats[0].Held != 2 {
 			t.Errorf("got %+v, %v, want 2 held keys", stats, err)
 		}
@@ -98,7 +98,7 @@ func TestConsumerIsPausedLikeAJob(t *testing.T) {
 		sink.expect(t)
 		c.Move(rooms.kind, "a", 1)
 		c.Pass(time.Second)
-		if stats, err := nodeOf(c, 1).Consumers(ctx); err != nil || !stats[0].Paused || stats[0].Lag < time.Minute {
+		if stats, err := operatorOf(c, 1).Consumers(ctx); err != nil || !stats[0].Paused || stats[0].Lag < time.Minute {
 			t.Errorf("got %+v, %v, want a paused consumer that is a minute behind", stats, err)
 		}
 		must(t, operator.ResumeJobs(ctx, "consumer/sink"))

@@ -212,14 +212,14 @@ func TestRetentionWaitsForConsumers(t *testing.T) {
 		must(t, c.Restart(0))
 		c.Pass(2 * time.Minute)
 		expect("while the consumer fails", []int{1, 2})
-		stats, err := nodeOf(c, 0).Consumers(c.On(0))
+		stats, err := operatorOf(c, 0).Consumers(c.On(0))
 		if err != nil || len(stats) != 1 || stats[0].Lag < 2*time.Minute+25*time.Second || !strings.Contains(stats[0].Error, "down") {
 			t.Error(stats, err)
 		}
 		warehouse.failing.Store(false)
 		c.Pass(3 * time.Minute) // the pause before a retry has grown to a minute, plus jitter
 		expect("afterwards", nil)
-		stats, _ = nodeOf(c, 0).Consumers(c.On(0))
+		stats, _ = operatorOf(c, 0).Consumers(c.On(0))
 		if stats[0].Lag != 0 || !slices.Equal(warehouse.of("a"), upTo(3)) || !slices.Equal(warehouse.of("gone"), upTo(3)) {
 			t.Error(stats, warehouse.of("a"), warehouse.of("gone"))
 		}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -233,7 +234,7 @@ func (c repCronCase) run(t *testing.T) {
 		})
 		pass(time.Until(first) + time.Second)
 		w.want("a", 0, "c")
-		info, err := place.At("n0@sim").Entity(w.ctx(), "rep", "a")
+		info, err := ops.PlaceAt("n0@sim").Entity(w.ctx(), "rep", "a")
 		if err != nil || !info.Remind.Equal(second) {
 			t.Errorf("next occurrence = %v, %v; want %v", info.Remind.UTC(), err, second.UTC())
 		}

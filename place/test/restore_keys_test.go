@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/workflow"
@@ -156,7 +157,7 @@ func TestRestoredReminderRepeatsEachOccurrence(t *testing.T) {
 		must(t, nodeOf(c, 0).PauseJobs(c.On(0), place.AllWork))
 		_, err := restoreKey(t, c, backup, "fund", "a", place.RestoreOptions{Reminders: true})
 		must(t, err)
-		if list, _, err := nodeOf(c, 0).Work(c.On(0), place.WorkFilter{}, 10); err != nil || len(list) != 1 || list[0].Named != "bill" {
+		if list, _, err := operatorOf(c, 0).Work(c.On(0), ops.WorkFilter{}, 10); err != nil || len(list) != 1 || list[0].Named != "bill" {
 			t.Errorf("got the pending work %+v, %v, want the overdue reminder", list, err)
 		}
 		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/shardrows"
@@ -188,7 +189,7 @@ func cancelRunningPost(t *testing.T, restart bool) {
 		inTurn(t, c, sender, func(self *banyan.Self) error { return place.Cancel(self, "a") })
 		c.Pass(44 * time.Second)
 		expectTrailRows(t, c.On(0), "after the failure", 1)
-		if pending, _, err := nodeOf(c, 0).Work(c.On(0), place.WorkFilter{}, 10); err != nil || len(pending) > 0 {
+		if pending, _, err := operatorOf(c, 0).Work(c.On(0), ops.WorkFilter{}, 10); err != nil || len(pending) > 0 {
 			t.Errorf("pending: %+v, %v", pending, err)
 		}
 		if restart {

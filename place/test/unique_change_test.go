@@ -242,7 +242,7 @@ func TestChangedUniqueFunctionThatWasMissed(t *testing.T) {
 		must(t, c.Update(0, lower)) // a build that has run can always start again
 
 		must(t, signUp(c.On(0), lower, "ann", "Ann@x", "other fields can change"))
-		if list, err := nodeOf(c, 0).Duplicates(c.On(0), "signup"); err != nil || len(list) != 1 || len(list[0].Keys) != 2 {
+		if list, err := operatorOf(c, 0).Duplicates(c.On(0), "signup"); err != nil || len(list) != 1 || len(list[0].Keys) != 2 {
 			t.Error(list, err)
 		}
 		must(t, signUp(c.On(0), lower, "cy", "c@x", ""))

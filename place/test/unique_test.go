@@ -218,7 +218,7 @@ func TestUniqueIndexReportsDuplicates(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, errors.Join(signUp(c.On(0), before, "ann", "a@x", ""), signUp(c.On(0), before, "bob", "a@x", ""), signUp(c.On(0), before, "cy", "c@x", "")))
 		must(t, c.Update(0, after))
-		list, err := nodeOf(c, 0).Duplicates(c.On(0), "signup")
+		list, err := operatorOf(c, 0).Duplicates(c.On(0), "signup")
 		if err != nil || len(list) != 1 || list[0].Value != "a@x" || len(list[0].Keys) != 2 {
 			t.Fatal(list, err)
 		}
@@ -230,7 +230,7 @@ func TestUniqueIndexReportsDuplicates(t *testing.T) {
 			}
 		}
 		c.Pass(time.Second)
-		if list, err := nodeOf(c, 0).Duplicates(c.On(0), "signup"); len(list) > 0 || err != nil {
+		if list, err := operatorOf(c, 0).Duplicates(c.On(0), "signup"); len(list) > 0 || err != nil {
 			t.Error(list, err)
 		}
 	}, before)
@@ -246,7 +246,7 @@ func TestManyDuplicates(t *testing.T) {
 		}
 		must(t, c.Update(0, after))
 		c.Pass(30 * time.Second)
-		if list, err := nodeOf(c, 0).Duplicates(c.On(0), "signup"); err != nil || len(list) != 1 || len(list[0].Keys) != 300 {
+		if list, err := operatorOf(c, 0).Duplicates(c.On(0), "signup"); err != nil || len(list) != 1 || len(list[0].Keys) != 300 {
 			t.Fatal(len(list), err)
 		}
 		must(t, signUp(c.On(0), after, "7", "fixed@x", ""))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -18,7 +19,7 @@ import (
 
 func get(t *testing.T, c *servicetest.Cluster, kind, key string) place.StoredEntity {
 	t.Helper()
-	e, err := place.At(name(1)).Get(c.On(0), kind, key)
+	e, err := ops.PlaceAt(name(1)).Get(c.On(0), kind, key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestSetIsCompareAndSwapThroughTheHolder(t *testing.T) {
 			t.Fatal("no crash")
 		}
 		c.Pass(time.Second)
-		if i, err := tool.Entity(ctx, "patron", "ann"); err != nil || !strings.Contains(i.LastError, "out of ink") {
+		if i, err := ops.PlaceAt(name(1)).Entity(ctx, "patron", "ann"); err != nil || !strings.Contains(i.LastError, "out of ink") {
 			t.Errorf("the last error is %q, %v", i.LastError, err)
 		}
 	}, b.Kind)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -148,7 +149,7 @@ func TestIndexIsBackfilledThroughUpdateAndRollback(t *testing.T) {
 			if !errors.Is(err, place.ErrIndexIncomplete) || !strings.Contains(err.Error(), "of 16 shards") || len(hits) > 0 {
 				t.Errorf("while an old build has shards: %d hits, %v", len(hits), err)
 			}
-			list, err := place.At(name(0)).Indexes(c.On(0), "patron")
+			list, err := ops.PlaceAt(name(0)).Indexes(c.On(0), "patron")
 			if err != nil || len(list) != 2 || list[0].Missing != 0 || list[1].Missing == 0 {
 				t.Errorf("status: %+v, %v", list, err)
 			}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -115,7 +115,7 @@ func (o *operator) stopAnApprovedNode() (refused int) {
 	defer o.c.Sim.HealAll()
 	o.shuffle()
 	for _, node := range o.members {
-		reasons, err := storage.New(o.c.Service(node).Node).Unsafe(o.c.On(node), "")
+		reasons, err := ops.DBAt("").Unsafe(o.c.On(node))
 		if err != nil || len(reasons) > 0 {
 			o.story += fmt.Sprintf(" not %d: %v %v;", node, reasons, err)
 			refused++
@@ -154,7 +154,7 @@ func TestRelayLowersTheTolerance(t *testing.T) {
 			t.Helper()
 			c.Pass(15 * time.Second)
 			ofCluster, err := db.At("n2@sim").Resilience(c.On(2))
-			ofNode, nodeErr := storage.New(c.Service(0).Node).Replicas(c.On(0), "")
+			ofNode, nodeErr := ops.DBAt("").Replicas(c.On(0))
 			if err := errors.Join(err, nodeErr); err != nil || ofCluster.Tolerates != want || ofNode.Tolerates() != want {
 				t.Errorf("got %d and %d, %v, want %d", ofCluster.Tolerates, ofNode.Tolerates(), err, want)
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/alarmhook"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // The alarms about the replicas of the database that a node has.
@@ -29,33 +30,6 @@ const (
 	maxBehind = 10_000
 )
 
-// Database is the groups that have a replica on a node, as that node sees them. The meta group comes first.
-type Database struct {
-	Nodes  int
-	Groups []Group
-}
-
-// Group counts the replicas of one group.
-type Group struct {
-	Voters int
-	Alive  int // voters that are heard
-	AtRisk int // of those, the ones that could not reconnect
-	Others int // learners, and replicas that are missing
-	Behind uint64
-}
-
-// tolerates is how many more nodes may fail, as in introspect.Database. It is negative without a majority.
-func (d Database) tolerates() int {
-	least := d.Nodes / 2
-	for i, g := range d.Groups {
-		if g.Voters > 1 || g.Voters == 1 && (g.Others > 0 || i == 0) {
-			spare := max(g.Alive-g.Voters/2-1, -1)
-			least = min(least, spare, max(spare-g.AtRisk, 0))
-		}
-	}
-	return least
-}
-
 // Replicas knows when all groups could last be used, and what it has read last.
 type Replicas struct {
 	well  time.Time
@@ -64,7 +38,7 @@ type Replicas struct {
 }
 
 // Answered gives the readings for an answer of the database. While that gives none in time, its alarms stay.
-func (w *Replicas) Answered(now time.Time, d Database, err error) []alarmhook.Reading {
+func (w *Replicas) Answered(now time.Time, d ops.Database, err error) []alarmhook.Reading {
 	switch {
 	case errors.Is(err, banyan.ErrTimeout):
 		return append(slices.Clip(w.last), alarmhook.Reading{Kind: databaseSilent, Over: true,
@@ -77,7 +51,7 @@ func (w *Replicas) Answered(now time.Time, d Database, err error) []alarmhook.Re
 	unusable, behind := 0, uint64(0)
 	for _, g := range d.Groups {
 		behind = max(behind, g.Behind)
-		if g.Voters > 0 && g.Alive*2 <= g.Voters {
+		if g.LacksQuorum() {
 			unusable++
 		}
 	}
@@ -103,12 +77,12 @@ func (w *Replicas) readings(now time.Time, unusable, groups int, behind uint64) 
 }
 
 // tolerance compares how many failures the groups can take with what they could if all replicas were there.
-func (w *Replicas) tolerance(now time.Time, d Database) []alarmhook.Reading {
-	reduced := slices.ContainsFunc(d.Groups, func(g Group) bool { return g.Alive < g.Voters })
+func (w *Replicas) tolerance(now time.Time, d ops.Database) []alarmhook.Reading {
+	reduced := slices.ContainsFunc(d.Groups, func(g ops.DatabaseGroup) bool { return g.Alive < len(g.Voters) })
 	if !reduced || w.whole.IsZero() {
 		w.whole = now
 	}
-	if left := d.tolerates(); reduced && left >= 0 {
+	if left := d.Tolerates(); reduced && left >= 0 {
 		return []alarmhook.Reading{{Kind: lowTolerance, Over: now.Sub(w.whole) >= toleranceTime,
 			Text:   fmt.Sprintf("voters are missing: the cluster can take %d more node failures", left),
 			Advice: "Start the missing nodes, or add new ones. \"banyan db status\" lists them."}}

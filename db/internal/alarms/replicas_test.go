@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A short loss is no alarm. A majority that stays lost is one, and so is a replica far behind.
@@ -34,7 +35,7 @@ func TestReplicaReadings(t *testing.T) {
 // A database that hangs is an alarm, and does not clear those that it had.
 func TestSilentDatabaseKeepsItsAlarms(t *testing.T) {
 	var w Replicas
-	lost := Database{Groups: []Group{{Voters: 3, Alive: 1}}}
+	lost := ops.Database{Groups: []ops.DatabaseGroup{{Voters: []banyan.Atom{"a", "b", "c"}, Alive: 1}}}
 	for _, c := range []struct {
 		err  error
 		want []string

@@ -8,7 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // This file has the command "banyan workflow accept-timeouts", and its oracle.
@@ -26,16 +27,16 @@ func (o operator) acceptTimeouts(*Action) error {
 		return nil
 	}
 	began := now()
-	_, err := workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.AcceptTimeouts(o.ctx)
+	_, err := ops.Workflows{Nodes: []banyan.Atom{o.place.Node}}.AcceptTimeouts(o.ctx)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	restored := slices.ContainsFunc(o.restores, func(r *restore) bool {
 		return r.cluster && r.lost.what != lossyFailoverFault && r.lost.to < began
 	})
 	switch {
-	case errors.Is(err, workflowops.ErrNotRestored) && restored:
+	case errors.Is(err, ops.ErrNotRestored) && restored:
 		o.fail(wrongRefusal, []string{acceptCommand}, "at %v: %v", began, err)
-	case errors.Is(err, workflowops.ErrNotRestored):
+	case errors.Is(err, ops.ErrNotRestored):
 		return nil
 	case err == nil && !o.restoredCluster():
 		return fmt.Errorf("%s has succeeded in a cluster that was not restored", acceptCommand)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
@@ -22,28 +23,30 @@ func (o operator) inspect(a *Action) error {
 	r, ctx, b := o.remote, o.ctx, o.node.build
 	errs := []error{
 		errorOf(r.List(ctx)),
-		errorOf(r.Entities(ctx, 3)),
-		errorOf(r.AllEntities(ctx, 3)),
-		errorOf(r.Entity(ctx, account, key)),
+		errorOf(o.place.Entities(ctx, 3)),
+		errorOf(o.place.AllEntities(ctx, 3)),
+		errorOf(o.place.Entity(ctx, account, key)),
 		errorOf(r.Explain(ctx, account+"/"+key)),
-		errorOf(r.Get(ctx, account, key)),
-		errorOf(r.Indexes(ctx, account)),
-		errorOf(r.Logs(ctx, account)),
-		errorOf(r.Consumers(ctx)),
-		errorOf(r.Jobs(ctx)),
-		errorOf(r.Outbox(ctx)),
+		errorOf(o.place.Get(ctx, account, key)),
+		errorOf(o.place.Indexes(ctx, account)),
+		errorOf(o.place.Logs(ctx, account)),
+		errorOf(o.place.Consumers(ctx)),
+		errorOf(o.place.Jobs(ctx)),
+		errorOf(o.place.Outbox(ctx)),
 		errorOf(b.accounts.kind.Where(ctx, key)),
 		r.Export(ctx, account, io.Discard),
 		o.node.service.Placer.Ready(),
 		errorOf(collect(r.Keys(ctx, account, "k", ""))),
-		errorOf(placeInternals.Latencies(ctx, nodeName(o.node.number))),
+		errorOf(o.place.Latencies(ctx, true)),
+		errorOf(o.place.Keys(ctx, ops.KeysQuery{Kind: account, Prefix: "k", Limit: 10})),
+		errorOf(ops.Through().Health(ctx)),
 		o.scanTables(),
 	}
-	_, _, err := r.Work(ctx, place.WorkFilter{}, 100)
+	_, _, err := o.place.Work(ctx, ops.WorkFilter{}, 100)
 	errs = append(errs, err)
 	if o.plan.uses[journal] {
 		_, _, err := r.Log(ctx, account, journal, key, "", 10, place.Newest)
-		errs = append(errs, err)
+		errs = append(errs, err, errorOf(o.place.LogPage(ctx, ops.LogQuery{Kind: account, Key: key, Log: journal, Limit: 10})))
 	}
 	if o.plan.uses[hub] {
 		errs = append(errs, errorOf(r.Explain(ctx, hub)))

@@ -13,8 +13,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -39,6 +40,7 @@ type operator struct {
 	node   *node
 	ctx    context.Context
 	remote place.Remote
+	place  ops.Place
 }
 
 // commands are the planned actions. They use what the command banyan uses.
@@ -61,9 +63,9 @@ var commands = map[string]func(o operator, a *Action) error{
 	deleteBuiltinCommand:  operator.deleteBuiltin,
 	editBuiltinCommand:    operator.editBuiltin,
 	"prune":               operator.prune,
-	"retry-run":           func(o operator, a *Action) error { return o.control(a, workflowops.Retry) },
-	"cancel-run":          func(o operator, a *Action) error { return o.control(a, workflowops.Cancel) },
-	"abandon-run":         func(o operator, a *Action) error { return o.control(a, workflowops.Abandon) },
+	"retry-run":           func(o operator, a *Action) error { return o.control(a, ops.RetryRun) },
+	"cancel-run":          func(o operator, a *Action) error { return o.control(a, ops.CancelRun) },
+	"abandon-run":         func(o operator, a *Action) error { return o.control(a, ops.AbandonRun) },
 	"settle-run":          withRun(operator.settleRun),
 	"delete-run":          withRun(operator.deleteRun),
 	restoreKeysCommand:    operator.restoreKeys,
@@ -85,7 +87,7 @@ func (w *world) operate(number int, f func(operator) error) error {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, commandTimeout.std())
 	defer cancel()
-	return f(operator{w, n, ctx, n.remote()})
+	return f(operator{w, n, ctx, n.remote(), ops.PlaceAt(banyan.Atom(nodeName(n.number)))})
 }
 
 // command runs a command, which must succeed if nothing else is happening.
@@ -326,7 +328,7 @@ func (o operator) treatDeadLetters(discard bool) error {
 			o.locked(func() { seen.token = o.tokenOfHeld(l) })
 		}
 		// The oracles need the reports of commits.
-		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l) || o.refusedAgain(seen)
+		seen.discarded = discard && !(ops.WorkFilter{Name: record}).Matches(l) || o.refusedAgain(seen)
 		seen.retried = !seen.discarded
 		o.tracef("dead letter %+v", seen)
 		id := fmt.Sprint(l.ID, l.Failed)
@@ -411,48 +413,48 @@ func (o operator) prune(a *Action) error {
 }
 
 // control acts on the Nth run, from the command if N is even and otherwise from Go.
-func (o operator) control(a *Action, do workflowops.Action) error {
+func (o operator) control(a *Action, do ops.RunAction) error {
 	runs := o.knownRuns()
 	if len(runs) == 0 {
 		return nil
 	}
 	err := o.controlRun(runs[a.N%len(runs)], do, a.N%2 == 0)
-	if isFinal(err) || errors.Is(err, workflowops.ErrFinished) || errors.Is(err, workflowops.ErrNotFound) {
+	if isFinal(err) || errors.Is(err, ops.ErrRunFinished) || errors.Is(err, ops.ErrNoRun) {
 		return nil
 	}
 	return err
 }
 
-func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err error) {
-	if do == workflowops.Retry && o.scenario.Limits.Retention > 0 {
+func (o operator) controlRun(r *run, do ops.RunAction, byCommand bool) (err error) {
+	if do == ops.RetryRun && o.scenario.Limits.Retention > 0 {
 		if err := o.refresh(r); err != nil {
 			return err
 		}
 	}
 	o.mu.Lock()
-	if do == workflowops.Retry && r.hasRefused("call") { // a retry would override the refusal
-		do = workflowops.Abandon
+	if do == ops.RetryRun && r.hasRefused("call") { // a retry would override the refusal
+		do = ops.AbandonRun
 	}
 	ref := r.ref
-	r.controlled = r.controlled || do != workflowops.Retry
-	r.abandoned = r.abandoned || do == workflowops.Abandon
-	if do == workflowops.Retry {
+	r.controlled = r.controlled || do != ops.RetryRun
+	r.abandoned = r.abandoned || do == ops.AbandonRun
+	if do == ops.RetryRun {
 		o.retries++
 		r.retriedAt = min(r.retriedAt, now())
 	}
 	o.mu.Unlock()
 	switch {
 	case byCommand:
-		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Act(o.ctx, ref.String(), do)
-	case do == workflowops.Retry:
+		err = ops.Workflows{Nodes: []banyan.Atom{o.place.Node}}.Act(o.ctx, ref.String(), do)
+	case do == ops.RetryRun:
 		err = ref.Retry(o.ctx)
-	case do == workflowops.Cancel:
+	case do == ops.CancelRun:
 		err = ref.Cancel(o.ctx)
 	default:
 		err = ref.Abandon(o.ctx)
 	}
 	o.tracef("%s of %v: %v", do, ref, err)
-	if do == workflowops.Cancel && err == nil {
+	if do == ops.CancelRun && err == nil {
 		o.locked(func() {
 			r.canceled = true
 			r.canceledAt = min(r.canceledAt, now())

@@ -12,8 +12,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
-	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/workflow"
 )
 
@@ -119,7 +120,7 @@ func (o operator) settleRun(r *run, byCommand bool) error {
 	}
 	ref, step := r.ref, r.info.Steps[i]
 	t := o.plan.attemptToken(step)
-	s := workflowops.Settlement{Run: ref.String(), Step: step.Name, Done: len(o.charges[t]) > 0}
+	s := ops.Settlement{Run: ref.String(), Step: step.Name, Done: len(o.charges[t]) > 0}
 	denial := &period{from: now(), to: never}
 	if s.Done {
 		s.Result = fmt.Sprintf(`{"Execution": %d}`, settledResult)
@@ -132,7 +133,7 @@ func (o operator) settleRun(r *run, byCommand bool) error {
 
 	var err error
 	if byCommand {
-		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Settle(o.ctx, s)
+		err = ops.Workflows{Nodes: []banyan.Atom{o.place.Node}}.Settle(o.ctx, s)
 	} else {
 		err = ref.Settle(o.ctx, s.Step, s.Done, []byte(s.Result))
 	}
@@ -151,7 +152,7 @@ func (o operator) deleteRun(r *run, byCommand bool) error {
 	o.mu.Unlock()
 	var err error
 	if byCommand {
-		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Act(o.ctx, ref.String(), workflowops.Delete)
+		err = ops.Workflows{Nodes: []banyan.Atom{o.place.Node}}.Act(o.ctx, ref.String(), ops.DeleteRun)
 	} else {
 		err = ref.Delete(o.ctx)
 	}
@@ -259,7 +260,7 @@ func (o operator) remedyRuns() {
 		refused := r.hasRefused("step")
 		o.mu.Unlock()
 		if do != "" {
-			if do == workflowops.Retry && (i%3 == 0 || childInDoubt || refused) {
+			if do == ops.RetryRun && (i%3 == 0 || childInDoubt || refused) {
 				_ = o.settleRun(r, i%2 == 0) // it is repeated
 			}
 			_ = o.controlRun(r, do, i%2 == 0) // it is repeated
@@ -268,24 +269,24 @@ func (o operator) remedyRuns() {
 }
 
 // remedyFor is called with mu held.
-func (w *world) remedyFor(r *run) workflowops.Action {
+func (w *world) remedyFor(r *run) ops.RunAction {
 	const settled = 20 * second
 	parked := r.info.Status == workflow.Parked
 	ownPanic := strings.Contains(r.info.Problem, "panic in a workflow") && !strings.Contains(r.info.Problem, childDoubt)
 	if parked && !ownPanic {
-		return workflowops.Retry
+		return ops.RetryRun
 	}
 	if w.cancellation(r) != "" { // one must be enough
 		return ""
 	}
 	if parked {
-		return workflowops.Cancel
+		return ops.CancelRun
 	}
 	for _, step := range r.info.Steps {
 		endless := (step.Kind == "signal" || step.Kind == "select") && step.State == "waiting" && step.Due.IsZero()
 		if endless && r.info.Status == workflow.Waiting && now()-Duration(step.Started.Sub(firstStep)) > settled {
 			w.checkSignalsArrived(r, step)
-			return workflowops.Cancel
+			return ops.CancelRun
 		}
 	}
 	return ""

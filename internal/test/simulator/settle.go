@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -70,13 +71,13 @@ func (w *world) settle() []Violation {
 // hasBacklog reports whether a post, a job or a consumer has work left. The oracles wait neither for a job that may
 // have been called off, nor for the work of a turn that a restore may have undone.
 func (w *world) hasBacklog() (backlog bool) {
-	isBusy := func(j place.JobStats) bool { return j.Waiting+j.Running+j.Retrying > 0 }
-	isBehind := func(c place.ConsumerStats) bool { return c.Held > 0 || c.Lag > 0 }
+	isBusy := func(j ops.JobStats) bool { return j.Waiting+j.Running+j.Retrying > 0 }
+	isBehind := func(c ops.ConsumerStats) bool { return c.Held > 0 || c.Lag > 0 }
 	for number := range w.members() {
 		_ = w.operate(number, func(o operator) error { // the snapshot reports a node that does not answer
-			outbox, outboxErr := o.remote.Outbox(o.ctx)
-			jobs, jobsErr := o.remote.Jobs(o.ctx)
-			consumers, consumersErr := o.remote.Consumers(o.ctx)
+			outbox, outboxErr := o.place.Outbox(o.ctx)
+			jobs, jobsErr := o.place.Jobs(o.ctx)
+			consumers, consumersErr := o.place.Consumers(o.ctx)
 			if outbox.Posts+outbox.Failing > 0 || slices.ContainsFunc(jobs, isBusy) || slices.ContainsFunc(consumers, isBehind) {
 				backlog = true
 			}

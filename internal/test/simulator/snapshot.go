@@ -175,7 +175,7 @@ func (o operator) querySeats(s *snapshot) error {
 		}
 		s.owners[seat] = key
 	}
-	duplicates, err := o.remote.Duplicates(o.ctx, account)
+	duplicates, err := o.place.Duplicates(o.ctx, account)
 	s.duplicates = len(duplicates)
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -30,14 +30,14 @@ func (s *Set) WatchConsumers(limit time.Duration) {
 		}
 		ctx, cancel := context.WithTimeout(node.Context(context.Background()), consumerPollTimeout)
 		defer cancel()
-		if list, err := place.At(node.Name()).Consumers(ctx); err == nil {
+		if list, err := ops.PlaceAt(node.Name()).Consumers(ctx); err == nil {
 			last, none = consumerReadings(list, limit), len(list) == 0
 		}
 		return last
 	})
 }
 
-func consumerReadings(consumers []place.ConsumerStats, limit time.Duration) (list []sysmon.Reading) {
+func consumerReadings(consumers []ops.ConsumerStats, limit time.Duration) (list []sysmon.Reading) {
 	for _, c := range consumers {
 		if c.Lag <= limit {
 			continue

@@ -7,11 +7,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func TestConsumerReadings(t *testing.T) {
-	got := consumerReadings([]place.ConsumerStats{
+	got := consumerReadings([]ops.ConsumerStats{
 		{Kind: "account", Log: "history", Name: "recent", Lag: 5 * time.Minute, Error: "refused"},
 		{Kind: "account", Log: "history", Name: "slow", Lag: 301 * time.Second},
 		{Kind: "account", Log: "history", Name: "failing", Lag: time.Hour, Error: "refused" + strings.Repeat("!", 10_000)},

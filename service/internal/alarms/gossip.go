@@ -11,7 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -25,7 +25,7 @@ const gossipTime = 10 * time.Second
 func (s *Set) watchGossip() {
 	var since time.Time
 	s.monitor.AddSource(func(now time.Time) []sysmon.Reading {
-		d, _ := storage.New(s.node).Replicas(context.Background(), "") // other alarms report a failure
+		d, _ := ops.DBAt("").Replicas(s.node.Context(context.Background())) // other alarms report a failure
 		connections, _ := nodelocal.Get[clusterhook.Reporter](s.node).Report()
 		var strangers []string
 		known := 0

@@ -5,13 +5,13 @@ package alarms
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/workflowops"
-	"github.com/banyan-go/banyan/internal/workflowops/backend"
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
+	"github.com/banyan-go/banyan/workflow"
 )
 
 const runsParked sysmon.Kind = "workflow runs are parked"
@@ -20,15 +20,15 @@ const parkedPollInterval = 30 * time.Second
 
 // WatchParkedRuns keeps one alarm set while any run is parked, until ctx is done. Each poll reads at most one run.
 func WatchParkedRuns(ctx context.Context, m *sysmon.Monitor, interval time.Duration) {
-	if !backend.Declared(ctx) {
+	if _, hasWorkflows := banyan.NodeOf(ctx).Whereis(ops.WorkflowFeature); !hasWorkflows {
 		return
 	}
-	var last atomic.Pointer[workflowops.Page] // a failed poll does not clear the alarm
+	var last atomic.Pointer[[]workflow.Info] // a failed poll does not clear the alarm
 	m.AddSource(func(time.Time) []sysmon.Reading { return parkedReadings(last.Load()) })
 	for ctx.Err() == nil {
 		poll, cancel := context.WithTimeout(ctx, parkedPollInterval)
-		if page, err := (backend.Runs{}).List(poll, "parked", "", 1); err == nil {
-			last.Store(&page)
+		if parked, _, err := workflow.List(poll, workflow.Parked, "", 1); err == nil {
+			last.Store(&parked)
 		}
 		cancel()
 		select {
@@ -39,11 +39,11 @@ func WatchParkedRuns(ctx context.Context, m *sysmon.Monitor, interval time.Durat
 }
 
 // parkedReadings omits the run's id and problem, because viewers can read alarms.
-func parkedReadings(page *workflowops.Page) []sysmon.Reading {
-	if page == nil || len(page.Runs) == 0 {
+func parkedReadings(parked *[]workflow.Info) []sysmon.Reading {
+	if parked == nil || len(*parked) == 0 {
 		return nil
 	}
-	name, _, _ := strings.Cut(page.Runs[0].Name, "/")
+	name := (*parked)[0].Ref().Workflow
 	return []sysmon.Reading{{Kind: runsParked, On: "workflows", Over: true,
 		Text: fmt.Sprintf("at least one run is parked; the newest is of the workflow %q", name),
 		Advice: `"banyan workflow ls --status parked" shows the causes. ` +

@@ -31,6 +31,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/released/archive"
@@ -343,7 +344,7 @@ func (c *runningService) check(stage string, writes int) {
 		c.await("the next reminder of "+key(i)+" "+stage, func() error {
 			ctx, cancel := context.WithTimeout(c.ctx, 30*time.Second)
 			defer cancel()
-			info, err := place.At(c.s.Node.Name()).Entity(ctx, "cart", key(i))
+			info, err := ops.PlaceAt(c.s.Node.Name()).Entity(ctx, "cart", key(i))
 			if err == nil && !info.Remind.Equal(want) {
 				err = fmt.Errorf("due at %v, want %v", info.Remind, want)
 			}

@@ -20,7 +20,6 @@ import (
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/mapreduce"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/sick"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/sysmon"
@@ -107,6 +106,6 @@ func (c nodeConfig) flags() []string {
 
 func serveMetrics(s *service.Service) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/metrics", metrics.Handler(s.Node, metrics.Options{Storage: storage.New(s.Node)}))
+	mux.Handle("/metrics", metrics.Handler(s.Node, metrics.Options{}))
 	return mux
 }

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 )
 
@@ -45,7 +44,6 @@ func (l *launcher) servePage(guest *banyan.Node) (stop func(), err error) {
 	mux.Handle("/", observer.New(guest, observer.Options{
 		Title:   "Banyan demo",
 		Through: nodes,
-		Storage: storage.New(guest),
 		Users:   []observer.User{{Name: "the holder of the link", Secret: token, Role: observer.Operator}},
 		Sheets:  []observer.Sheet{{Path: "job", Title: "The job", Show: l.showJob, Act: l.pressButton}},
 	}))

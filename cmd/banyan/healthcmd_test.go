@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"html"
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/observer"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+func TestHealthCommand(t *testing.T) {
+	node, flags := shop(t)
+	try(t, 0, "The cluster is healthy\n", flags, "health")
+	node.SetDraining(true)
+	try(t, exitFailed, `(?s)1 node is draining\n\nPROBLEM .*draining .*`, flags, "health")
+	try(t, exitFailed, `(?s)\{\n  "level": "failing",.*"kind": "draining".*`, flags, "health", "--json")
+}
+
+// brokenCluster has three nodes, and is seen through node 0.
+type brokenCluster struct {
+	*servicetest.Cluster
+	t      *testing.T
+	probes [3][]http.Handler
+}
+
+func (c *brokenCluster) addCheck(node int, check func(context.Context) error) {
+	options := health.Options{Checks: []func(context.Context) error{check}}
+	c.probes[node] = append(c.probes[node], health.Handler(c.Service(node).Node, options))
+}
+
+func (c *brokenCluster) isReady(node int) bool {
+	request := httptest.NewRequest("GET", "/health/ready", nil)
+	ready := c.Serve(node, request).Code == http.StatusOK
+	for _, probe := range c.probes[node] {
+		w := httptest.NewRecorder()
+		probe.ServeHTTP(w, request)
+		ready = ready && w.Code == http.StatusOK
+	}
+	return ready
+}
+
+var waysToBreakACluster = []struct {
+	name    string
+	apply   func(*brokenCluster)
+	probes  string // for each node: ready, not ready, or - if it is not running
+	level   ops.Level
+	summary string
+}{
+	{"nothing", func(*brokenCluster) {}, "rrr", ops.Healthy, "The cluster is healthy"},
+	{"a kill", func(c *brokenCluster) { c.Kill(2) }, "rr-", ops.Degraded, "1 node is missing"},
+	{"a graceful stop", func(c *brokenCluster) { c.Stop(2) }, "rr-", ops.Degraded, "1 node is missing"},
+	{"a power cut", func(c *brokenCluster) { c.Sim.PowerOff("n2@sim") }, "rr-", ops.Degraded, "1 node is missing"},
+	{"a kill and a restart", func(c *brokenCluster) {
+		c.Kill(2)
+		harness.Check(c.t, c.Restart(2))
+	}, "rrr", ops.Healthy, "The cluster is healthy"},
+	{"a stop, and then restarts of the others", func(c *brokenCluster) {
+		c.Stop(2)
+		harness.Check(c.t, errors.Join(c.Restart(1), c.Restart(0)))
+	}, "rr-", ops.Degraded, "1 node is missing"},
+	{"a forgotten node of the database", func(c *brokenCluster) {
+		c.Kill(2)
+		c.Pass(time.Minute)
+		harness.Check(c.t, c.Service(0).Cluster.Forget("n2@sim"))
+	}, "rr-", ops.Degraded, "1 node is missing"},
+	{"two kills", func(c *brokenCluster) {
+		c.Kill(1)
+		c.Kill(2)
+	}, "n--", ops.Failing, "The database has no quorum; 2 nodes are missing"},
+	{"another node is cut off", func(c *brokenCluster) { c.Sim.Isolate("n2@sim") }, "rrn", ops.Degraded, "1 node is missing"},
+	{
+		"this node is cut off", func(c *brokenCluster) { c.Sim.Isolate("n0@sim") },
+		"nrr", ops.Failing, "The database has no quorum; 2 nodes are missing",
+	},
+	{"a drain", func(c *brokenCluster) {
+		harness.Check(c.t, cluster.At("n1@sim").Quiesce(banyan.Within(c.On(0), time.Minute)))
+	}, "rnr", ops.Degraded, "1 node is draining"},
+	{"a failing check", func(c *brokenCluster) {
+		c.addCheck(1, func(context.Context) error { return errors.New("no paper") })
+	}, "rnr", ops.Degraded, "1 node is not ready"},
+	{"a check that hangs", func(c *brokenCluster) {
+		c.addCheck(1, func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() })
+	}, "rnr", ops.Degraded, "1 node is not ready"},
+	{"a slow check", func(c *brokenCluster) {
+		c.addCheck(1, func(context.Context) error { <-time.After(1900 * time.Millisecond); return nil })
+	}, "rrr", ops.Healthy, "The cluster is healthy"},
+	{"a check that fails everywhere", func(c *brokenCluster) {
+		for node := range 3 {
+			c.addCheck(node, func(context.Context) error { panic("no paper") })
+		}
+	}, "nnn", ops.Failing, "3 nodes are not ready"},
+	{"an alarm", func(c *brokenCluster) {
+		sysmon.Start(c.Service(2).Node).AddSource(func(time.Time) []sysmon.Reading {
+			return []sysmon.Reading{{Kind: "out of paper", Over: true}}
+		})
+	}, "rrr", ops.Failing, "1 alarm"},
+	{"a node that answers no operator", func(c *brokenCluster) {
+		_, err := banyan.SpawnState(c.Service(2).Node, new(int), banyan.Name("banyan_introspect"))
+		harness.Check(c.t, err)
+	}, "rrr", ops.Degraded, "1 node could not be asked"},
+}
+
+func TestPagesCommandAndProbesAgree(t *testing.T) {
+	for _, way := range waysToBreakACluster {
+		t.Run(way.name, func(t *testing.T) {
+			servicetest.RunService(t, 3, func(running *servicetest.Cluster) {
+				c := &brokenCluster{Cluster: running, t: t}
+				way.apply(c)
+				c.Pass(30 * time.Second)
+				for node, want := range way.probes {
+					if want != '-' && c.isReady(node) != (want == 'r') {
+						t.Errorf("the probe of node %d is not %q", node, want)
+					}
+				}
+				for _, page := range []string{"/", "/map", "/database"} {
+					if got := headingOf(c.Service(0).Node, page); got != way.summary {
+						t.Errorf("%s says %q, want %q", page, got, way.summary)
+					}
+				}
+				var out strings.Builder
+				command := &cobra.Command{}
+				command.SetOut(&out)
+				err := reportHealth(banyan.Within(c.On(0), answerTime), command, format{name: "table"}, ops.Through())
+				if !strings.HasPrefix(out.String(), way.summary+"\n") {
+					t.Errorf("the command says %q, want %q", &out, way.summary)
+				}
+				if (err == nil) != (way.level == ops.Healthy) || err != nil && !strings.HasSuffix(err.Error(), string(way.level)) {
+					t.Errorf("the command returns %v, want %s", err, way.level)
+				}
+				c.Sim.HealAll()
+			}, service.HTTP(func(*service.Service) http.Handler { return http.NotFoundHandler() }))
+		})
+	}
+}
+
+func headingOf(node *banyan.Node, path string) string {
+	pages := observer.New(node, observer.Options{})
+	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
+	r.Header.Set("Authorization", "Bearer "+pages.Secret())
+	pages.ServeHTTP(w, r)
+	return html.UnescapeString(regexp.MustCompile(`<h1[^>]*>([^<]*)`).FindStringSubmatch(w.Body.String())[1])
+}

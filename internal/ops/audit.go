@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ops
+
+import "github.com/banyan-go/banyan/internal/audit"
+
+func (q actQuery) Audit() audit.Action {
+	return audit.Action{Name: "proc " + clip(string(q.Do), 20), Object: q.PID.String(), Detail: "by " + q.By}
+}
+
+func (q nodeActQuery) Audit() audit.Action {
+	return audit.Action{Name: "node " + clip(string(q.Do), 20), Object: string(q.Node), Detail: "requested by " + q.By}
+}
+
+func (q processQuery) Audit() audit.Action {
+	if q.Aspects&WithState == 0 {
+		return audit.Action{}
+	}
+	return audit.Action{Name: "proc state", Object: q.PID.String(), Polled: true}
+}

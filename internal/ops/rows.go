@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ops
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/audit"
+)
+
+// RowQuery selects a page of a table of the database, or of an ets table.
+type RowQuery struct {
+	Table  string
+	From   string // the first key, as JSON; only for an ordered table
+	Search string // a part of the key or the value, in any case
+	// Cursor is the Next of a page or, with Backward, its Previous. It is empty for the first page.
+	Cursor   []byte
+	Backward bool
+}
+
+// RowPage is a page of a table. Pages are not a snapshot.
+type RowPage struct {
+	Rows           []Row
+	Previous, Next []byte `shown:"-"` // empty if there is no such page
+	// EndsEarly is set if the search has stopped at its limit, before the page was full.
+	EndsEarly  bool
+	Ordered    bool   // set only for an ets table
+	InvalidKey string // why RowQuery.From is no key of the table
+}
+
+// Row has a key and a value as JSON.
+type Row struct {
+	Key, Value string
+	Cut        bool // one of them lacks its end
+}
+
+// The bounds of a RowPage.
+const (
+	RowsPerPage  = 100
+	maxRowBytes  = 16 << 10 // of a key, and of a value
+	maxPageBytes = 512 << 10
+)
+
+// RowCollector fills a page with the rows that match a query.
+type RowCollector struct {
+	Rows     []Row
+	Searched int
+
+	search string // in lower case
+	bytes  int
+}
+
+// Collector returns an empty RowCollector.
+func (q RowQuery) Collector() *RowCollector { return &RowCollector{search: strings.ToLower(q.Search)} }
+
+// Full reports whether the page is complete.
+func (c *RowCollector) Full() bool { return len(c.Rows) >= RowsPerPage || c.bytes >= maxPageBytes }
+
+// Add adds a row if it matches. The search sees the text that the page shows.
+func (c *RowCollector) Add(r Row) {
+	c.Searched++
+	r.Key, r.Value = PlainJSON(r.Key), PlainJSON(r.Value)
+	if c.search != "" && !c.finds(r.Key) && !c.finds(r.Value) {
+		return
+	}
+	r.Cut = r.Cut || len(r.Key) > maxRowBytes || len(r.Value) > maxRowBytes
+	r.Key, r.Value = strings.Clone(clip(r.Key, maxRowBytes)), strings.Clone(clip(r.Value, maxRowBytes))
+	c.Rows = append(c.Rows, r)
+	c.bytes += len(r.Key) + len(r.Value)
+}
+
+func (c *RowCollector) finds(text string) bool {
+	return strings.Contains(strings.ToLower(text), c.search)
+}
+
+// TableRows returns a page of an ets table on a node; "" is the queried one. The errors are those of ets.Inspector.
+func (v View) TableRows(ctx context.Context, node banyan.Atom, q RowQuery) (RowPage, error) {
+	return put[RowPage](ctx, v, tableRowsQuery{node, q})
+}
+
+type tableRowsQuery struct {
+	Node banyan.Atom
+	Rows RowQuery
+}
+
+// The bounds of one search of an ets table.
+const (
+	maxSearchedRows = 200_000
+	tableSearchTime = 1500 * time.Millisecond
+)
+
+func (q tableRowsQuery) lasts() time.Duration               { return tableSearchTime }
+func (q tableRowsQuery) whom() banyan.Atom                  { return q.Node }
+func (q tableRowsQuery) at(node banyan.Atom) tableRowsQuery { return tableRowsQuery{node, q.Rows} }
+
+func (q tableRowsQuery) Audit() audit.Action {
+	return audit.Action{Name: "table scan", Object: q.Rows.Table, Polled: true}
+}
+
+func (q tableRowsQuery) Call(s *inspector, self *banyan.Self) (RowPage, error) {
+	return answer(s, self, q.at(cmp.Or(q.Node, s.node.Name())), nil)
+}
+
+// here uses positions as cursors, because an unordered table cannot seek a key.
+func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _ error) {
+	tables, err := ets.Inspect(ctx, "")
+	if err != nil {
+		return page, err
+	}
+	defer tables.Close(ctx)
+	all, err := tables.Tables(ctx)
+	if err != nil {
+		return page, err
+	}
+	position, _ := binary.Uvarint(q.Rows.Cursor) // 0 for the first page
+	read := q.readForward
+	if q.Rows.Backward {
+		read = q.readBackward
+	}
+	page, err = read(ctx, tables, int(min(position, math.MaxInt32)))
+	if errors.Is(err, ets.ErrBounds) {
+		page, err = RowPage{InvalidKey: err.Error()}, nil
+	}
+	page.Ordered = slices.ContainsFunc(all, func(t ets.Stats) bool {
+		return string(t.Name) == q.Rows.Table && t.Kind == "ordered_set"
+	})
+	return page, err
+}
+
+func (q tableRowsQuery) scan(ctx context.Context, tables ets.Inspector, skip int, yield func(Row) bool) error {
+	window := ets.Window{From: q.Rows.From, Skip: skip, Bytes: maxRowBytes}
+	return tables.Rows(ctx, banyan.Atom(q.Rows.Table), window, func(r ets.RowText) bool { return yield(Row(r)) })
+}
+
+func (q tableRowsQuery) readForward(ctx context.Context, tables ets.Inspector, start int) (page RowPage, _ error) {
+	rows, until := q.Rows.Collector(), time.Now().Add(tableSearchTime)
+	err := q.scan(ctx, tables, start, func(r Row) bool {
+		isLate := rows.Searched > 0 && time.Now().After(until)
+		if rows.Full() || rows.Searched >= maxSearchedRows || isLate {
+			page.Next, page.EndsEarly = cursorAt(start+rows.Searched), !rows.Full()
+			return false
+		}
+		rows.Add(r)
+		return true
+	})
+	page.Rows, page.Previous = rows.Rows, cursorAt(start)
+	return page, err
+}
+
+// readBackward reads the rows before end in blocks, the last one first, since a table is only read forward.
+func (q tableRowsQuery) readBackward(ctx context.Context, tables ets.Inspector, end int) (page RowPage, _ error) {
+	rows, until := q.Rows.Collector(), time.Now().Add(tableSearchTime)
+	for size := RowsPerPage; rows.Searched < end && !rows.Full(); size = min(4*size, 2000) {
+		if rows.Searched >= maxSearchedRows || rows.Searched > 0 && time.Now().After(until) {
+			page.EndsEarly = true
+			break
+		}
+		stop := end - rows.Searched
+		start := max(stop-size, 0)
+		var block []Row
+		err := q.scan(ctx, tables, start, func(r Row) bool {
+			block = append(block, r)
+			return start+len(block) < stop
+		})
+		if err != nil {
+			return page, err
+		}
+		rows.Searched += stop - start - len(block) // the table has shrunk
+		for i := len(block) - 1; i >= 0 && !rows.Full(); i-- {
+			rows.Add(block[i])
+		}
+	}
+	slices.Reverse(rows.Rows)
+	page.Rows, page.Previous, page.Next = rows.Rows, cursorAt(end-rows.Searched), cursorAt(end)
+	return page, nil
+}
+
+func cursorAt(position int) []byte {
+	if position == 0 {
+		return nil
+	}
+	return binary.AppendUvarint(nil, uint64(position))
+}
