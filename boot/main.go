@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/boot/internal/lifecycle"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/memory"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/observer"
@@ -20,9 +21,12 @@ import (
 
 // Main starts a node that is configured by command-line flags, and calls run as the node's first process. It does
 // not return. It defines the flags -node, -cluster, -cookie-file, -join, -gossip and -epmd in [flag.CommandLine],
-// which it then parses; see [Config] for their meaning. It also defines -port, -tls and -observer, each unless the
-// program already has a flag of that name. -observer is an address on which the node serves the pages of package
-// observer, to a viewer with the link that it prints. The banyan command works without a flag.
+// which it then parses; see [Config] for their meaning. It also defines -port, -tls, -observer and -admin-role, each
+// unless the program already has a flag of that name.
+//
+// -observer is an address on which the node serves the pages of package
+// observer, with the link that it prints. That link gives the role of -admin-role, by default viewer.
+// The banyan command works without a flag.
 //
 // If run returns nil, its process stays alive, keeps its links and tables, and discards messages. On SIGTERM or
 // Ctrl-C the node drains for up to 20 seconds, and the program exits with status 0. It exits with status 1 if the
@@ -45,8 +49,9 @@ func Main(run func(self *banyan.Self) error) {
 
 // mainOptions are the flags that have no field in Config.
 type mainOptions struct {
-	port     int    // for other nodes; 0 is any
-	observer string // its address; "" for none
+	port     int           // for other nodes; 0 is any
+	observer string        // its address; "" for none
+	role     observer.Role // that the observer's link gives; 0 for the default
 }
 
 func parseFlags(flags *flag.FlagSet, args []string) (c Config, options mainOptions) {
@@ -65,9 +70,21 @@ func parseFlags(flags *flag.FlagSet, args []string) (c Config, options mainOptio
 	if flags.Lookup("observer") == nil {
 		flags.StringVar(&options.observer, "observer", "", "a listen `address` for the observer, such as 127.0.0.1:4040")
 	}
+	if flags.Lookup("admin-role") == nil {
+		flags.Func("admin-role", "the `role` that the observer's link gives: viewer (default), inspector or operator", options.setRole)
+	}
 	_ = flags.Parse(args) // flag.CommandLine exits on an error
 	c.Join = setting.Nodes(*join)
 	return c, options
+}
+
+func (o *mainOptions) setRole(name string) error {
+	for o.role = observer.Viewer; o.role <= observer.Operator; o.role++ {
+		if o.role.String() == name {
+			return nil
+		}
+	}
+	return errors.New("use viewer, inspector or operator")
 }
 
 func serve(c Config, options mainOptions, run func(*banyan.Self) error) error {
@@ -77,7 +94,8 @@ func serve(c Config, options mainOptions, run func(*banyan.Self) error) error {
 	}
 	node := members.Node()
 	if options.observer != "" {
-		if _, err := observer.Start(node, options.observer, observer.Options{}); err != nil { // it stops with the node
+		_, err := friend.Of[observer.Observer]().StartWithFlags(node, options.observer, observer.Options{Local: options.role})
+		if err != nil { // otherwise it stops with the node
 			err = fmt.Errorf("boot: -observer needs a free address such as 127.0.0.1:4040: %w", err)
 			return errors.Join(err, lifecycle.Stop(node.Context(context.Background()), node))
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/observerlink"
 	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/observer"
 )
 
 func TestObserverFlag(t *testing.T) {
@@ -44,5 +45,15 @@ func TestObserverFlag(t *testing.T) {
 	err := serve(c, options, func(*banyan.Self) error { return banyan.ErrNormal })
 	if err == nil || !strings.Contains(err.Error(), "-observer needs") {
 		t.Errorf("a port without a colon: %v", err)
+	}
+}
+
+func TestAdminRoleFlag(t *testing.T) {
+	_, options := parseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-admin-role", "inspector"})
+	if options.role != observer.Inspector {
+		t.Errorf("the role is %v", options.role)
+	}
+	if options.setRole("root") == nil {
+		t.Error("an unknown role is accepted")
 	}
 }

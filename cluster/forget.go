@@ -16,7 +16,7 @@ const maxForgotten = 1024
 // forgotten is one member that was declared down by Forget.
 type forgotten struct {
 	Name        banyan.Atom
-	Incarnation uint64
+	Incarnation uint64 // 0 declares nothing, and only says that the member is no longer expected
 }
 
 // declared is a life that was declared down, and when this node heard of it.
@@ -52,7 +52,7 @@ func (c *Cluster) forget(f forgotten) {
 	c.unmet.remove(f.Name)
 	now := time.Now()
 	inc := Incarnation(f.Incarnation)
-	if old, ok := c.forgotten[f.Name]; ok && old.upTo >= inc || inc > maxIncarnation {
+	if inc <= c.forgotten[f.Name].upTo || inc > maxIncarnation {
 		return
 	}
 	var oldest banyan.Atom
@@ -74,14 +74,18 @@ func (c *Cluster) forget(f forgotten) {
 
 // catchUp tells a member that is linked now what it may not have heard. With mu held.
 func (c *Cluster) catchUp(peer banyan.Atom) {
-	if len(c.forgotten) == 0 {
-		return
-	}
-	list := make([]forgotten, 0, len(c.forgotten))
+	var list []forgotten
 	for name, d := range c.forgotten {
 		list = append(list, forgotten{name, uint64(d.upTo)})
 	}
-	c.tellForgotten(peer, list)
+	for _, m := range c.core.members() {
+		if m.State == Left { // the peer may have been stopped then, and still expect it
+			list = append(list, forgotten{Name: m.Name})
+		}
+	}
+	if len(list) > 0 {
+		c.tellForgotten(peer, list)
+	}
 }
 
 // tellForgotten sends declarations to a member. With mu held.

@@ -20,6 +20,7 @@ func (b opsBackend) Drain(ctx context.Context) error   { return b.server().Quies
 func (b opsBackend) Undrain(ctx context.Context) error { return b.server().Undrain(ctx) }
 
 func (b opsBackend) Remembered() []banyan.Atom { return b.c.unmet.names() }
+func (b opsBackend) ConnectsAll() bool         { return !b.c.cfg.NoLinks }
 
 func (b opsBackend) OwnState(ctx context.Context) (string, error) {
 	switch i, err := b.server().Info(ctx); {

@@ -139,8 +139,14 @@ func (c *Cluster) acquaintances(old []acquaintance, now time.Time) []acquaintanc
 		}
 	}
 	c.mu.Lock()
-	for name := range c.forgotten {
-		delete(by, name)
+	unmet := c.unmet.names()
+	for key, a := range by {
+		_, isKnown := c.core.member(a.name)
+		_, isForgotten := c.forgotten[a.name]
+		isDismissed := a.name != "" && !isKnown && !slices.Contains(unmet, a.name)
+		if isForgotten || isDismissed {
+			delete(by, key)
+		}
 	}
 	for _, m := range c.core.members() {
 		switch {

@@ -14,6 +14,8 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A node that is started again, on a machine where nothing tells it of others, finds them by what it remembers: also all of them at once.
@@ -112,6 +114,41 @@ func TestSecretIsChanged(t *testing.T) {
 				w.start(name)
 				w.awaitAll(settled)
 			}
+		}
+	})
+}
+
+func TestRememberedMemberIsExpectedUntilItIsForgotten(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "members")
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 2)
+		const name, absent = "n01@sim", "n02@sim"
+		restart := func() (*cluster.Cluster, ops.ClusterBackend) {
+			w.sim.Kill(name)
+			w.sim.Restart(name)
+			cfg := w.config(name)
+			cfg.File = file
+			c, err := cluster.Start(t.Context(), w.sim.Node(name), cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Minute)
+			return c, nodelocal.Get[ops.ClusterBackend](w.sim.Node(name))
+		}
+		if _, backend := restart(); len(backend.Remembered()) != 0 {
+			t.Errorf("%v are missing, but all run", backend.Remembered())
+		}
+		w.sim.Kill(absent)
+		c, backend := restart()
+		if got := backend.Remembered(); len(got) != 1 || got[0] != absent {
+			t.Errorf("%v are missing, want %s", got, absent)
+		}
+		if err := c.Forget(absent); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Minute)
+		if _, backend = restart(); len(backend.Remembered()) != 0 {
+			t.Errorf("%v are still missing", backend.Remembered())
 		}
 	})
 }

@@ -156,6 +156,12 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err := m.serve(create); err != nil {
 		return nil, fmt.Errorf("db: %w", err)
 	}
+	stopReports := m.report()
+	defer func() {
+		if err != nil {
+			stopReports()
+		}
+	}()
 	if err := m.begin(ctx); err != nil {
 		if ctx.Err() != nil {
 			err = m.explain(err)
@@ -172,7 +178,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	if err := d.damage(); err != nil {
 		return nil, err
 	}
-	m.attach()
+	m.attach(stopReports)
 	return d.DB, nil
 }
 

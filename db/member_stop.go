@@ -33,15 +33,24 @@ type lifecycle struct {
 	drained bool // a drain has set the phase to stopping
 }
 
-// attach makes a member that has started take part in drains, and raise alarms.
-func (m *member) attach() {
+// report names the expected nodes and raises alarms, until stop is called. It begins before Start has a quorum, since
+// that is when an operator needs to know who is missing.
+func (m *member) report() (stop func()) {
+	m.roster()
 	nodelocal.Set[ops.DatabaseMembers](m.node, m.expectedNodes)
 	stopAlarms := m.raiseAlarms()
+	return func() {
+		stopAlarms()
+		nodelocal.Set[ops.DatabaseMembers](m.node, func() []banyan.Atom { return nil })
+	}
+}
+
+// attach makes a member that has started take part in drains.
+func (m *member) attach(stopReports func()) {
 	stopDrains := clusterhook.OnDrain(m.node, m.drain)
 	m.life.detach = func() {
 		stopDrains()
-		stopAlarms()
-		nodelocal.Set[ops.DatabaseMembers](m.node, nil)
+		stopReports()
 	}
 	m.life.startedAt = time.Now()
 	m.life.started.Store(true)

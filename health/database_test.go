@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/opsfake"
 )
@@ -30,6 +31,7 @@ func TestReadyOverTheLifeOfADatabase(t *testing.T) {
 	status, failure := opsfake.Status(opsfake.Group(1, 2)), error(nil)
 	report := func(*banyan.Self) (ops.DatabaseStatus, error) { return status, failure }
 	stop := opsfake.Serve(t, n, ops.DatabaseFeature, &opsfake.Database{Report: report})
+	nodelocal.Set[ops.DatabaseMembers](n, func() []banyan.Atom { return nil })
 	expect("ready\n")
 	status = opsfake.Status(opsfake.Group(1, 2), opsfake.Group(2, 1))
 	expect("not ready\n1 of 2 groups of the database are unavailable: no quorum: reads and writes are unavailable\n")

@@ -145,7 +145,7 @@ func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v v
 	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
 	r.PostFormValue("") // reads the form: Act may outlast the request
 	form := r.PostForm
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
+	ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(r.Context())), patience)
 	defer cancel()
 	var said string
 	trail := friend.Of[banyan.Node]().Trail(ctx)

@@ -82,7 +82,7 @@ func TestConfirmed(t *testing.T) {
 	get(olga, "/act?do=undrain&node="+url.QueryEscape(string(here1)), 200, "Return to service")
 	get(olga, "/act?do=burn", 404, "Invalid action")
 	get(ines, "/rows?table=prices", 200, "tea0", "at=dGVhICYgbW9yZQ", "Next page")
-	get(ines, "/rows?table=none", 404, "Cannot show these rows", "no such table")
+	get(ines, "/rows?table=none", 502, "no such table")
 	if w := request(h, "GET", "/rows?table=prices", there, nil, as(ines)...); strings.Contains(w.Body.String(), "<script>alert") {
 		t.Error("rows are more than text")
 	}

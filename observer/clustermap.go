@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/banyan-go/banyan"
@@ -21,18 +22,20 @@ type clusterMap struct {
 	Rows   []sight
 	Splits []ops.Split
 	judged
-	Alarms  []sysmon.Alarm // about links
-	Present int            // nodes that have neither left nor are down
-	Dots    []dot
-	Lines   []line
-	Size    int // of the drawing; 0: too many nodes for one
-	Silent  int // nodes that have not answered, and are not known to have left for good
-	More    int // nodes that are left out of the table
+	Alarms   []sysmon.Alarm // about links
+	Present  int            // nodes that have neither left nor are down
+	Dots     []dot
+	Lines    []line
+	Size     int  // of the drawing; 0: too many nodes for one
+	Silent   int  // nodes that have not answered, and are not known to have left for good
+	More     int  // nodes that are left out of the table
+	Numbered bool `shown:"-"` // the labels are numbers, because the names are too long
 }
 
 // sight is what one node sees of the others.
 type sight struct {
 	Node   banyan.Atom
+	Label  string `shown:"-"`
 	Silent string
 	Cells  []cell
 }
@@ -46,7 +49,7 @@ type cell struct {
 type dot struct {
 	X, Y, TextY int
 	Name        string
-	Short       string
+	Label       string
 	Bad         bool
 }
 
@@ -59,6 +62,7 @@ type line struct {
 const (
 	maxDrawn = 16
 	maxSeen  = 20
+	maxLabel = 12 // bytes
 )
 
 func loadMap(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
@@ -88,8 +92,12 @@ func mapOf(nodes []ops.Node) clusterMap {
 			}
 		}
 	}
-	for _, n := range shown {
-		s := sight{Node: n.Name, Silent: n.Silent}
+	m.Numbered = slices.ContainsFunc(shown, func(n ops.Node) bool { return len(short(n.Name)) > maxLabel })
+	for i, n := range shown {
+		s := sight{Node: n.Name, Label: short(n.Name), Silent: n.Silent}
+		if m.Numbered {
+			s.Label = strconv.Itoa(i + 1)
+		}
 		for _, other := range shown {
 			s.Cells = append(s.Cells, cell{n.Name == other.Name, n.SightOf(other.Name)})
 		}
@@ -108,7 +116,7 @@ func (m *clusterMap) draw() {
 	mid, radius := float64(m.Size)/2, float64(m.Size)/2-46
 	for i, x := range m.Nodes {
 		turn := 2*math.Pi*float64(i)/float64(n) - math.Pi/2
-		d := dot{X: int(mid + radius*math.Cos(turn)), Y: int(mid + radius*math.Sin(turn)), Name: string(x.Name), Short: short(x.Name), Bad: x.Silent != ""}
+		d := dot{X: int(mid + radius*math.Cos(turn)), Y: int(mid + radius*math.Sin(turn)), Name: string(x.Name), Label: m.Rows[i].Label, Bad: x.Silent != ""}
 		d.TextY = d.Y + 28
 		if d.Y < m.Size/3 {
 			d.TextY = d.Y - 18

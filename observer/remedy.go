@@ -20,7 +20,7 @@ var (
 		user:  "Log in as a user who has that role in Options.Users.",
 	}
 	flagRemedies = remedies{
-		local: "On your own machine, restart the service with -admin-role operator. In production, use -admin-auth.",
+		local: "On your own machine, restart the node with -admin-role operator. In production, a service has -admin-auth.",
 		user:  "Log in as a user who has that role in the file of -admin-auth.",
 	}
 )
@@ -42,17 +42,17 @@ type internals struct{}
 //lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
-// NewForService is New for options that come from the flags of package service.
-func (internals) NewForService(node *banyan.Node, o Options) *Observer {
+// NewWithFlags is New for options that come from the flags of package service or boot.
+func (internals) NewWithFlags(node *banyan.Node, o Options) *Observer {
 	return newObserver(node, o, flagRemedies)
 }
 
-// Publish announces the link of an observer from NewForService that is served at an address.
+// Publish announces the link of an observer from NewWithFlags that is served at an address.
 func (internals) Publish(o *Observer, address string) (remove func()) {
 	return observerlink.Publish(o.node, o.link(address))
 }
 
-// StartForService is Start for such options.
-func (internals) StartForService(node *banyan.Node, addr string, o Options) (*Server, error) {
+// StartWithFlags is Start for such options.
+func (internals) StartWithFlags(node *banyan.Node, addr string, o Options) (*Server, error) {
 	return start(node, addr, o, flagRemedies)
 }

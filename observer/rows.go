@@ -94,10 +94,10 @@ func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 	}
 	var err error
 	v.RowPage, err = o.database().Rows(ctx, query)
-	if err != nil {
-		return nil, trouble{What: "Cannot show these rows", Why: reason(err), Link: "database", Text: "See all tables"}
+	if code, _, _ := banyan.ErrorCode(err); code == "db.no_table" { // this package does not link db
+		return nil, trouble{What: "Table not found", Why: reason(err), Link: "database", Text: "See all tables"}
 	}
-	return v, nil
+	return v, err
 }
 
 // cut shortens a text that would fill the page.

@@ -76,9 +76,10 @@ func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 		return nil, err
 	}
 	var list ops.RunListing
-	for _, f = range readingsOf(f, q.Get("after") == "") {
-		list, err = ops.Workflows{Nodes: nodes}.Find(ctx, f, q.Get("after"), maxRuns, maxSearches)
-		if err != nil || len(list.Runs) > 0 {
+	for _, reading := range readingsOf(f, q.Get("after") == "") {
+		list, err = ops.Workflows{Nodes: nodes}.Find(ctx, reading, q.Get("after"), maxRuns, maxSearches)
+		if err != nil || len(list.Runs) > 0 || list.Next != "" {
+			f = reading // otherwise the form keeps what was typed
 			break
 		}
 	}

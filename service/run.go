@@ -74,11 +74,12 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.connections.Watch(monitor)
 	nodelocal.Set(s.Node, s.connections) // a boot.HTTP child shares the limit
 
+	s.probes() // they are a part of the cluster's health, even if no port serves them
 	view := observer.Options{Title: name, Users: users, Local: adminRoles[c.adminRole]}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpserve.Limits{MaxBody: 1 << 20, StallTimeout: httpserve.HeaderTimeout, IdleTimeout: time.Minute}
-		pages := friend.Of[observer.Observer]().NewForService(s.Node, view)
+		pages := friend.Of[observer.Observer]().NewWithFlags(s.Node, view)
 		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(pages, users), limits), limits, false, failed)
 		if err != nil {
 			return err
@@ -134,7 +135,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.admission.Start(pressure.Of(s.Node), c.queueTimeout)
 	s.admission.Watch(monitor)
 	if c.observer != "" {
-		o, err := friend.Of[observer.Observer]().StartForService(s.Node, c.observer, view)
+		o, err := friend.Of[observer.Observer]().StartWithFlags(s.Node, c.observer, view)
 		if err != nil {
 			return inUse(err, "observer")
 		}

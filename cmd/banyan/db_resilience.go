@@ -52,7 +52,8 @@ func printResilience(out io.Writer, r db.Resilience, nodes []dbNode) {
 		fmt.Fprintln(out, "\nAt least one group has no quorum. The votes above are the last that this node knows, and may be outdated.")
 	case 0:
 		fmt.Fprintln(out, "\nThe cluster can take no more node failures.")
-		if len(nodes) >= 3 && !slices.ContainsFunc(nodes, func(n dbNode) bool { return n.State != "up" && n.State != "gone" }) {
+		members := slices.DeleteFunc(slices.Clone(nodes), func(n dbNode) bool { return n.State == "gone" })
+		if len(members) >= 3 && !slices.ContainsFunc(members, func(n dbNode) bool { return n.State != "up" }) {
 			fmt.Fprintln(out, `Nodes with a relayed connection or invalid TLS files do not count: see "banyan alarms".`)
 		}
 	case 1:

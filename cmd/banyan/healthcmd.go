@@ -43,6 +43,11 @@ func reportHealth(ctx context.Context, c *cobra.Command, f format, v ops.View) e
 	} else {
 		err = printVerdict(c.OutOrStdout(), f, verdict)
 	}
+	for _, n := range health.Nodes {
+		if n.Silent == "" && !n.Watched {
+			c.PrintErrf("banyan: no alarms come from %s: it does not run package sysmon\n", printable(string(n.Name)))
+		}
+	}
 	if err == nil && verdict.Level != ops.Healthy {
 		return errors.New("the cluster is " + string(verdict.Level))
 	}

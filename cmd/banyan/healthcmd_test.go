@@ -6,17 +6,23 @@ import (
 	"context"
 	"errors"
 	"html"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/harness"
@@ -157,4 +163,71 @@ func headingOf(node *banyan.Node, path string) string {
 	r.Header.Set("Authorization", "Bearer "+pages.Secret())
 	pages.ServeHTTP(w, r)
 	return html.UnescapeString(regexp.MustCompile(`<h1[^>]*>([^<]*)`).FindStringSubmatch(w.Body.String())[1])
+}
+
+func expectHeading(t *testing.T, node *banyan.Node, want string) {
+	t.Helper()
+	if got := headingOf(node, "/"); got != want {
+		t.Errorf("%s says %q, want %q", node.Name(), got, want)
+	}
+}
+
+func TestSmallClusterIsHealthyUntilItsDatabaseCloses(t *testing.T) {
+	for _, nodes := range []int{1, 2} {
+		servicetest.Run(t, nodes, func(c *servicetest.Cluster) {
+			c.Pass(5 * time.Minute)
+			s := c.Service(0)
+			expectHeading(t, s.Node, "The cluster is healthy")
+			harness.Check(t, s.DB.Close())
+			c.Pass(time.Minute)
+			if reasons := health.Ready(c.On(0), s.Node, health.Options{}); !slices.Contains(reasons, "local database is closed") {
+				t.Errorf("the reasons are %q", reasons)
+			}
+			if got := headingOf(s.Node, "/"); !strings.Contains(got, "not ready") {
+				t.Errorf("the overview says %q", got)
+			}
+		})
+	}
+}
+
+// The nodes have no database, which would expect them all.
+func TestNodeThatJoinsLaterKnowsWhoIsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim", "c@sim", "d@sim", "e@sim"))
+		address := func(name string) string { return net.JoinHostPort(sim.Host(name).IP().String(), "7946") }
+		start := func(name, file string) *cluster.Cluster {
+			c, err := cluster.Start(t.Context(), sim.Node(name), cluster.Config{
+				Cluster: "shop", Listen: address(name), Network: sim.Host(name), File: file,
+				Discovery: []cluster.Discovery{discover.Static(address("b@sim"))},
+			})
+			harness.Check(t, err)
+			<-time.After(time.Minute)
+			return c
+		}
+		file := filepath.Join(t.TempDir(), "members")
+		start("b@sim", "")
+		leaver := start("c@sim", "")
+		start("d@sim", "")
+		start("a@sim", file)
+
+		sim.Kill("a@sim")
+		leaver.Leave(t.Context())
+		sim.Kill("c@sim")
+		sim.Kill("d@sim")
+		<-time.After(10 * time.Minute)
+		sim.Restart("a@sim")
+		start("a@sim", file)
+		start("e@sim", "")
+		for _, name := range []string{"a@sim", "b@sim", "e@sim"} {
+			expectHeading(t, sim.Node(name), "1 node is missing")
+		}
+
+		ctx := banyan.Within(sim.Node("e@sim").Context(t.Context()), time.Minute)
+		witness := witnessOf(ctx, "e@sim", "d@sim")
+		harness.Check(t, errors.Join(mayForget(ctx, witness, "d@sim"), cluster.At(witness).Forget(ctx, "d@sim")))
+		<-time.After(time.Minute)
+		for _, name := range []string{"a@sim", "b@sim", "e@sim"} {
+			expectHeading(t, sim.Node(name), "The cluster is healthy")
+		}
+	})
 }

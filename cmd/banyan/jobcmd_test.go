@@ -95,6 +95,7 @@ func TestJobCommands(t *testing.T) {
 	}
 	want(0, "paused", "pause", "--all")
 	want(0, `"result": "resumed"`, "resume", "mail", "--json")
+	want(0, "all work is paused too", "resume", "mail")
 	awaitType(jobTypeJSON{Name: place.AllWork, Paused: true})
 	awaitType(jobTypeJSON{Name: "mail", Waiting: 3})
 	want(0, "resumed", "resume", "--all")

@@ -201,7 +201,7 @@ down until it is restarted.`,
 				return err
 			}
 			return k.with(c.Context(), func(ctx context.Context) error {
-				node, said := reached(ctx, nodes), "forgotten"
+				node, said := witnessOf(ctx, reached(ctx, nodes), gone), "forgotten"
 				if dry {
 					said = "would forget"
 					err = mayForget(ctx, node, gone)
@@ -221,6 +221,25 @@ down until it is restarted.`,
 	return strict(c)
 }
 
+// witnessOf returns the node that is to forget a member: via, unless it has restarted since and others know more.
+func witnessOf(ctx context.Context, via, gone banyan.Atom) banyan.Atom {
+	members, err := cluster.At(via).Members(ctx)
+	if err != nil || slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == gone }) {
+		return via
+	}
+	witness := via
+	nodes, _ := ops.Through(via).Nodes(ctx) // Forget reports a failure
+	for _, n := range nodes {
+		if slices.ContainsFunc(n.Sees, func(b ops.Belief) bool { return b.Node == gone }) {
+			return n.Name
+		}
+		if slices.Contains(n.Remembers, gone) {
+			witness = n.Name
+		}
+	}
+	return witness
+}
+
 // mayForget says what Forget would.
 func mayForget(ctx context.Context, via, gone banyan.Atom) error {
 	members, err := cluster.At(via).Members(ctx)
@@ -236,8 +255,7 @@ func mayForget(ctx context.Context, via, gone banyan.Atom) error {
 			return nil
 		}
 	}
-	nodes, _ := ops.Through(via).Nodes(ctx)
-	if slices.ContainsFunc(nodes, func(n ops.Node) bool { return n.Name == gone && n.Expected }) { // from before a restart
+	if n, _ := ops.Through(via).Node(ctx, via); slices.Contains(n.Remembers, gone) {
 		return nil
 	}
 	return fmt.Errorf("forget %s: %w", gone, cluster.ErrUnknown)

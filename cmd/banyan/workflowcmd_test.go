@@ -94,6 +94,9 @@ func TestWorkflowCommands(t *testing.T) {
 	want(0, "order/2/x\norder/1\norder/3\n", "ls", "-o", "name")
 	want(0, "approval", "ls")
 	want(0, "bank closed", "ls")
+	check(place.At(a).PauseJobs(ctx, place.AllWork))
+	want(0, "waiting (paused)", "ls")
+	check(place.At(a).ResumeJobs(ctx, place.AllWork))
 	want(0, "[]", "ls", "--status", "failed", "--json")
 	if out := want(0, "order/1", "ls", "-n", "2"); strings.Contains(out, "order/3") {
 		t.Error("-n is ignored")

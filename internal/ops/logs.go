@@ -42,7 +42,7 @@ func (v View) Logs(ctx context.Context, node banyan.Atom, from slog.Level, most 
 func (v View) SearchLogs(
 	ctx context.Context, node banyan.Atom, from slog.Level, search string, before time.Time,
 ) (Logs, error) {
-	q := logsQuery{Node: node, From: int(from), Most: maxRecords, Search: strings.ToLower(search), Before: before}
+	q := logsQuery{Node: node, From: int(from), Most: maxRecords, Search: fold(search), Before: before}
 	l, err := put[Logs](ctx, v, q)
 	l.Rows = slices.DeleteFunc(l.Rows, q.excludes) // a node of an earlier release ignores the conditions
 	return l, err
@@ -63,7 +63,7 @@ func (q logsQuery) at(node banyan.Atom) logsQuery {
 }
 
 func (q logsQuery) excludes(r LogRecord) bool {
-	return !q.Before.IsZero() && !r.At.Before(q.Before) || q.Search != "" && !strings.Contains(strings.ToLower(r.Text), q.Search)
+	return !q.Before.IsZero() && !r.At.Before(q.Before) || q.Search != "" && !strings.Contains(fold(r.Text), q.Search)
 }
 
 // Call answers.

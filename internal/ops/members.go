@@ -14,7 +14,7 @@ import (
 // ClusterProcess is the name that package cluster registers while the node takes part.
 const ClusterProcess banyan.Atom = "banyan_cluster"
 
-// ClusterBackend is set by package cluster.
+// ClusterBackend is set by package cluster. It stays set after the node has left.
 type ClusterBackend interface {
 	// Members returns what gossip knows of each node, including this one. The other fields are as in UnknownNode.
 	Members(context.Context) ([]Node, error)
@@ -22,13 +22,15 @@ type ClusterBackend interface {
 	OwnState(context.Context) (string, error)
 	// Remembered returns the members from before the node's start that it has not met since. It does not block.
 	Remembered() []banyan.Atom
+	// ConnectsAll reports whether the node keeps a connection to each member.
+	ConnectsAll() bool
 	// Drain returns when the node has finished its work.
 	Drain(context.Context) error
 	Undrain(context.Context) error
 }
 
 // DatabaseMembers is set by package db. It returns the nodes that have not been removed from the database, and does not
-// block.
+// block. It stays set after the database has closed, and then returns none.
 type DatabaseMembers func() []banyan.Atom
 
 // clusterOf returns nil if the node is in no cluster.

@@ -33,6 +33,8 @@ type Node struct {
 	// the nodes that this one counts on in that way.
 	Expected bool
 	Expects  []banyan.Atom
+	// Remembers are those of Expects that come from the list of members.
+	Remembers []banyan.Atom
 	// Silent is the reason why the node did not respond, or empty. If it is set, the remaining fields come from the
 	// node's last load report while gossip still reaches it, or are unknown.
 	Silent string
@@ -64,10 +66,11 @@ type Node struct {
 	// Waits is nil if this node is silent.
 	Waits *Waits
 
-	Links   []Link
-	Sees    []Belief
-	Alarms  []sysmon.Alarm
-	Watched bool // whether it runs a monitor of package sysmon
+	Links    []Link
+	OnDemand bool // it connects to a member only when it has something to send
+	Sees     []Belief
+	Alarms   []sysmon.Alarm
+	Watched  bool // whether it runs a monitor of package sysmon
 
 	// Queues, Busiest and Restarted are the node's top five processes by mailbox length, by messages received per
 	// second, and by restarts. They omit processes for which that value is zero, and Banyan's own.
@@ -106,8 +109,10 @@ func streamsOf(node *banyan.Node) Streams {
 // Stopped reports whether the node is known to have left the cluster, or has been declared down.
 func (n Node) Stopped() bool { return n.State == "left" || n.State == "down" }
 
-// Unobservable reports whether the node is running, but does not support the query.
-func (n Node) Unobservable() bool { return n.Silent == cannotBeAsked }
+// Unobservable reports whether the node is running, but does not support the query or was not asked.
+func (n Node) Unobservable() bool { return n.Silent == cannotBeAsked || n.Silent == notAsked }
+
+const notAsked = "it has just joined, or the cluster has more nodes than one query reaches"
 
 // Missing reports whether the node should have responded, and has not.
 func (n Node) Missing() bool {
@@ -185,8 +190,11 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 	return answer(s, self, q, func(parts []part[[]Node]) []Node {
 		members, answered := s.members(s.node.Context(context.Background()))
 		list := joinNodes(parts, members)
-		if !answered {
-			list = append(list, hearsay(list)...)
+		// After a restart, a node has not met those that crashed before it.
+		for _, n := range hearsay(list) {
+			if !answered || !n.Stopped() {
+				list = append(list, n)
+			}
 		}
 		list = withExpected(list)
 		coldsort.Sort(list, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
@@ -227,7 +235,7 @@ func joinNodes(parts []part[[]Node], members []Node) (list []Node) {
 		case n.Stopped():
 			n.Silent = "no longer a cluster member"
 		case n.Reach == "reachable":
-			continue // it has just joined
+			n.Silent = notAsked
 		default:
 			n.Silent = why(banyan.ErrNoConnection)
 		}
@@ -351,6 +359,9 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 		v.Sees = append(v.Sees, Belief{m.Name, m.State, m.Reach})
 	}
 	v.Expects = s.expected()
+	if c := clusterOf(n); c != nil {
+		v.Remembers, v.OnDemand = c.Remembered(), !c.ConnectsAll()
+	}
 	v.Links = s.traffic.links(ctx, n)
 	if m := sysmon.Of(n); m != nil {
 		v.Watched, v.Alarms = true, alarmsOf(m)

@@ -114,7 +114,7 @@ func (f WorkFilter) MatchesItem(name, from, cause string) bool {
 	kind, key, hasKey := strings.Cut(from, ":")
 	isName := f.Name == "" || f.Name == name || "%"+f.Name == name
 	isSender := f.From == "" || f.From == from || f.From == kind || hasKey && f.From == kind+"/"+key
-	return isName && isSender && strings.Contains(cause, f.Error)
+	return isName && isSender && (f.Error == "" || strings.Contains(fold(cause), fold(f.Error)))
 }
 
 // Selects reports whether a state matches f.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -38,8 +37,6 @@ type Probe struct {
 	node         *banyan.Node
 	needsCluster bool
 	checks       []Check
-	// A node that has lost its cluster or its database looks like one that never had any.
-	hadCluster, hadDatabase atomic.Bool
 }
 
 // NewProbe takes the fields of health.Options.
@@ -137,16 +134,14 @@ func (r *Readiness) fail(format string, args ...any) { //lint:any as for fmt.Spr
 
 func (p *Probe) checkCluster(ctx context.Context, r *Readiness) {
 	state, err := "", error(nil)
-	if c := nodelocal.Get[ClusterBackend](p.node); c != nil {
+	c := nodelocal.Get[ClusterBackend](p.node)
+	if c != nil {
 		state, err = c.OwnState(ctx)
-	}
-	if state != "" {
-		p.hadCluster.Store(true)
 	}
 	switch {
 	case err != nil:
 		r.fail("cannot read cluster membership: %v", err)
-	case state == "" && p.hadCluster.Load():
+	case state == "" && c != nil:
 		r.fail("node is no longer a member of its cluster")
 	case state == "" && p.needsCluster:
 		r.fail("node has not joined its cluster")
@@ -159,7 +154,7 @@ func (p *Probe) checkDatabase(ctx context.Context, r *Readiness) {
 	d, err := DBAt(r.Node).SettledReplicas(ctx)
 	switch {
 	case errors.Is(err, banyan.ErrNoProcess):
-		if p.hadDatabase.Load() {
+		if nodelocal.Get[DatabaseMembers](p.node) != nil {
 			r.fail("local database is closed")
 		}
 		return
@@ -167,9 +162,12 @@ func (p *Probe) checkDatabase(ctx context.Context, r *Readiness) {
 		r.fail("local database does not respond: %v", err)
 		return
 	}
-	p.hadDatabase.Store(true)
 	var own DatabaseNode // the last one: a name may have had several directories
+	storing := 0
 	for _, n := range d.Nodes {
+		if n.Stores > 0 {
+			storing++
+		}
 		if n.Name == r.Node {
 			own = n
 		}
@@ -181,6 +179,9 @@ func (p *Probe) checkDatabase(ctx context.Context, r *Readiness) {
 	var unusable []string
 	for _, g := range d.Groups {
 		r.NoQuorum = r.NoQuorum || g.LacksQuorum()
+		if g.Alive == len(g.Voters) && g.Alive+g.Learners >= storing {
+			g.Missing = 0 // a cluster of one or two nodes has all the replicas that it can have
+		}
 		r.Degraded = cmp.Or(r.Degraded, g.Trouble())
 		if !g.Usable() {
 			unusable = append(unusable, g.Trouble())

@@ -142,8 +142,8 @@ func (q processesQuery) here(ctx context.Context, s *inspector) (a Processes, er
 
 // newFilter says which processes have a text somewhere. The types of processes are few, so that each is looked at once.
 func newFilter(text string) func(*row) bool {
-	text = strings.ToLower(text)
-	has := func(s string) bool { return strings.Contains(strings.ToLower(s), text) }
+	text = fold(text)
+	has := func(s string) bool { return strings.Contains(fold(s), text) }
 	kinds := map[string]bool{}
 	return func(r *row) bool {
 		if text == "" {

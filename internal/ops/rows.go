@@ -32,9 +32,10 @@ type RowPage struct {
 	Rows           []Row
 	Previous, Next []byte `shown:"-"` // empty if there is no such page
 	// EndsEarly is set if the search has stopped at its limit, before the page was full.
-	EndsEarly  bool
-	Ordered    bool   // set only for an ets table
-	InvalidKey string // why RowQuery.From is no key of the table
+	EndsEarly      bool
+	PartlySearched int    // rows that did not match, and of which the search saw only the beginning
+	Ordered        bool   // set only for an ets table
+	InvalidKey     string // why RowQuery.From is no key of the table
 }
 
 // Row has a key and a value as JSON.
@@ -55,12 +56,19 @@ type RowCollector struct {
 	Rows     []Row
 	Searched int
 
-	search string // in lower case
-	bytes  int
+	partlySearched  int
+	search, escaped string // folded; the second as it stands in a JSON string
+	bytes           int
 }
 
 // Collector returns an empty RowCollector.
-func (q RowQuery) Collector() *RowCollector { return &RowCollector{search: strings.ToLower(q.Search)} }
+func (q RowQuery) Collector() *RowCollector {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+	return &RowCollector{search: fold(q.Search), escaped: escape.Replace(fold(q.Search))}
+}
+
+// fold makes texts equal that differ only in case. ToLower alone keeps the two forms of sigma apart.
+func fold(text string) string { return strings.ToLower(strings.ToUpper(text)) }
 
 // Full reports whether the page is complete.
 func (c *RowCollector) Full() bool { return len(c.Rows) >= RowsPerPage || c.bytes >= maxPageBytes }
@@ -70,6 +78,9 @@ func (c *RowCollector) Add(r Row) {
 	c.Searched++
 	r.Key, r.Value = PlainJSON(r.Key), PlainJSON(r.Value)
 	if c.search != "" && !c.finds(r.Key) && !c.finds(r.Value) {
+		if r.Cut {
+			c.partlySearched++
+		}
 		return
 	}
 	r.Cut = r.Cut || len(r.Key) > maxRowBytes || len(r.Value) > maxRowBytes
@@ -79,7 +90,8 @@ func (c *RowCollector) Add(r Row) {
 }
 
 func (c *RowCollector) finds(text string) bool {
-	return strings.Contains(strings.ToLower(text), c.search)
+	text = fold(text)
+	return strings.Contains(text, c.search) || strings.Contains(text, c.escaped)
 }
 
 // TableRows returns a page of an ets table on a node; "" is the queried one. The errors are those of ets.Inspector.
@@ -110,7 +122,8 @@ func (q tableRowsQuery) Call(s *inspector, self *banyan.Self) (RowPage, error) {
 	return answer(s, self, q.at(cmp.Or(q.Node, s.node.Name())), nil)
 }
 
-// here uses positions as cursors, because an unordered table cannot seek a key.
+// here uses positions as cursors, because an unordered table cannot seek a key. The cursor of the next page of an
+// ordered table has a key as well, so that deletions before it skip nothing.
 func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _ error) {
 	tables, err := ets.Inspect(ctx, "")
 	if err != nil {
@@ -121,39 +134,65 @@ func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _
 	if err != nil {
 		return page, err
 	}
-	position, _ := binary.Uvarint(q.Rows.Cursor) // 0 for the first page
-	read := q.readForward
-	if q.Rows.Backward {
-		read = q.readBackward
+	isOrdered := slices.ContainsFunc(all, func(t ets.Stats) bool {
+		return string(t.Name) == q.Rows.Table && t.Kind == "ordered_set"
+	})
+	stored, size := binary.Uvarint(q.Rows.Cursor) // 0 for the first page
+	position, key := int(min(stored, math.MaxInt32)), string(q.Rows.Cursor[max(size, 0):])
+	switch {
+	case q.Rows.Backward:
+		page, err = q.readBackward(ctx, tables, position)
+	case isOrdered && key != "":
+		page, err = q.readForward(ctx, tables, position, ets.Window{From: key})
+		if !errors.Is(err, ets.ErrBounds) { // otherwise the text of the key cannot be read back
+			break
+		}
+		fallthrough
+	default:
+		page, err = q.readForward(ctx, tables, position, q.windowAt(position))
 	}
-	page, err = read(ctx, tables, int(min(position, math.MaxInt32)))
 	if errors.Is(err, ets.ErrBounds) {
 		page, err = RowPage{InvalidKey: err.Error()}, nil
 	}
-	page.Ordered = slices.ContainsFunc(all, func(t ets.Stats) bool {
-		return string(t.Name) == q.Rows.Table && t.Kind == "ordered_set"
-	})
+	page.Ordered = isOrdered
 	return page, err
 }
 
-func (q tableRowsQuery) scan(ctx context.Context, tables ets.Inspector, skip int, yield func(Row) bool) error {
-	window := ets.Window{From: q.Rows.From, Skip: skip, Bytes: maxRowBytes}
-	return tables.Rows(ctx, banyan.Atom(q.Rows.Table), window, func(r ets.RowText) bool { return yield(Row(r)) })
+func (q tableRowsQuery) windowAt(position int) ets.Window {
+	return ets.Window{From: q.Rows.From, Skip: position}
 }
 
-func (q tableRowsQuery) readForward(ctx context.Context, tables ets.Inspector, start int) (page RowPage, _ error) {
+// maxSearchedBytes is the most that package ets gives of a key or a value.
+const maxSearchedBytes = 64 << 10
+
+func (q tableRowsQuery) scan(ctx context.Context, tables ets.Inspector, w ets.Window, yield func(Row) bool) error {
+	w.Bytes = maxSearchedBytes
+	return tables.Rows(ctx, banyan.Atom(q.Rows.Table), w, func(r ets.RowText) bool { return yield(Row(r)) })
+}
+
+// readForward reads the window w, which begins at the position start.
+func (q tableRowsQuery) readForward(ctx context.Context, tables ets.Inspector, start int, w ets.Window) (RowPage, error) {
+	var page RowPage
 	rows, until := q.Rows.Collector(), time.Now().Add(tableSearchTime)
-	err := q.scan(ctx, tables, start, func(r Row) bool {
+	err := q.scan(ctx, tables, w, func(r Row) bool {
 		isLate := rows.Searched > 0 && time.Now().After(until)
 		if rows.Full() || rows.Searched >= maxSearchedRows || isLate {
 			page.Next, page.EndsEarly = cursorAt(start+rows.Searched), !rows.Full()
+			if isExactKey(r.Key) {
+				page.Next = append(page.Next, r.Key...)
+			}
 			return false
 		}
 		rows.Add(r)
 		return true
 	})
-	page.Rows, page.Previous = rows.Rows, cursorAt(start)
+	page.Rows, page.Previous, page.PartlySearched = rows.Rows, cursorAt(start), rows.partlySearched
 	return page, err
+}
+
+// isExactKey reports whether the JSON of a key is short, and has lost neither a field nor a byte.
+func isExactKey(key string) bool {
+	return len(key) <= 512 && !strings.ContainsAny(key, "{\ufffd") && !strings.Contains(key, `\ufffd`)
 }
 
 // readBackward reads the rows before end in blocks, the last one first, since a table is only read forward.
@@ -167,7 +206,7 @@ func (q tableRowsQuery) readBackward(ctx context.Context, tables ets.Inspector, 
 		stop := end - rows.Searched
 		start := max(stop-size, 0)
 		var block []Row
-		err := q.scan(ctx, tables, start, func(r Row) bool {
+		err := q.scan(ctx, tables, q.windowAt(start), func(r Row) bool {
 			block = append(block, r)
 			return start+len(block) < stop
 		})
@@ -180,6 +219,7 @@ func (q tableRowsQuery) readBackward(ctx context.Context, tables ets.Inspector, 
 		}
 	}
 	slices.Reverse(rows.Rows)
+	page.PartlySearched = rows.partlySearched
 	page.Rows, page.Previous, page.Next = rows.Rows, cursorAt(end-rows.Searched), cursorAt(end)
 	return page, nil
 }

@@ -38,7 +38,7 @@ func (n Node) SightOf(other banyan.Atom) Sight {
 		}
 		if b.Reach != "reachable" && b.Reach != "indirect" {
 			s.Text, s.Bad = b.Reach, true
-		} else if s.Text == "" && len(n.Links) >= MaxLinks { // its connection may be among those left out
+		} else if s.Text == "" && (n.OnDemand || len(n.Links) >= MaxLinks) { // it needs none, or Links omits it
 			s.Text = b.Reach
 		}
 	}
@@ -61,7 +61,9 @@ func Splits(nodes []Node) (list []Split) {
 			if a.Silent != "" || b.Silent != "" {
 				continue
 			}
-			switch x, y := a.SightOf(b.Name), b.SightOf(a.Name); {
+			x, y := a.SightOf(b.Name), b.SightOf(a.Name)
+			x.Bad, y.Bad = x.Bad || x.Text == "down", y.Bad || y.Text == "down" // it was forgotten, but it runs
+			switch {
 			case x.Bad && y.Bad:
 				list = append(list, Split{a.Name, b.Name, "do not see each other"})
 			case x.Bad:

@@ -117,6 +117,8 @@ func (h Health) Verdict() Verdict {
 func (h Health) problemsOf(n Node) (list []Problem) {
 	add := func(kind ProblemKind, text string) { list = append(list, Problem{kind, n.Name, text}) }
 	switch {
+	case n.Missing() && n.State == "down":
+		add(NodeMissing, `it was forgotten, and the database expects it back: restart it, or run "banyan db remove"`)
 	case n.Missing() && n.Stopped():
 		add(NodeMissing, `it has stopped, and the database expects it back: start it, or run "banyan db remove"`)
 	case n.Missing():

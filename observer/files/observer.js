@@ -105,3 +105,10 @@ if (main) {
   say("Live", "on");
   refresh();
 }
+
+// A double click posts once, also on a program's own page, whose forms have no token.
+let posted = -Infinity;
+document.addEventListener("submit", e => {
+  if (e.target.method !== "post") return;
+  if (e.timeStamp - posted < 1000) e.preventDefault(); else posted = e.timeStamp;
+});

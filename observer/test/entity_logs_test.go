@@ -46,6 +46,9 @@ func TestEntityPageShowsLogs(t *testing.T) {
 		s.Pass(5 * time.Second)
 
 		body := s.get(observer.Operator, page, 200, "secret-24", "secret-06", "Truncated")
+		if strings.Contains(body, `\u003c`) {
+			t.Errorf("an entry is not shown as it is stored:\n%s", body)
+		}
 		if strings.Contains(body, "secret-05") || strings.Index(body, "secret-24") > strings.Index(body, "secret-06") {
 			t.Errorf("want the latest 20 entries, newest first:\n%s", body)
 		}

@@ -99,7 +99,7 @@ func TestResolveDeadLettersByFilter(t *testing.T) {
 			}
 		}
 		fail("annika", "annika", "bert")
-		count("name=mail&from=wallet&error=smtp", 3)
+		count("name=mail&from=wallet&error=SMTP", 3)
 		count("error=%22%3E%3Cscript%3E", 0)
 		confirm := links(s.get(observer.Operator, "/dead-letters?from=wallet:annika", 200), `class="button danger"`)[0]
 		form := hiddenFields(s.get(observer.Operator, confirm, 200, "Discard 2 dead letters?"))

@@ -5,6 +5,7 @@ package observer_test
 import (
 	"fmt"
 	"html"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -105,5 +106,36 @@ func TestSearchOfALargeTableSaysWhereItStopped(t *testing.T) {
 		}
 		body := s.get(observer.Inspector, "/table?node=n0@sim&name=large&q=true", 200, "More rows may match on the next page")
 		s.get(observer.Inspector, "/table"+links(body, `rel="next"`)[0], 200, "<code>200005</code>")
+	})
+}
+
+func TestRowSearchFindsTextAsItWasStored(t *testing.T) {
+	withSite(t, func(s site) {
+		notes, err := ets.NewOrderedSet[int, string](s.Service(0).Node, "notes")
+		harness.Check(t, err)
+		for i, text := range []string{`C:\dir`, "ΟΔΟΣ", strings.Repeat("x", 20_000) + "needle", strings.Repeat("y", 100_000)} {
+			harness.Check(t, notes.Insert(i, text))
+		}
+		for i, search := range []string{`c:\dir`, "οδος", "needle"} {
+			s.get(observer.Inspector, "/table?node=n0@sim&name=notes&q="+url.QueryEscape(search), 200,
+				fmt.Sprintf("<code>%d</code>", i), "Only the first 64 KiB of 1 row")
+		}
+		s.get(observer.Inspector, "/rows?table=none", 404, "Table not found")
+	})
+}
+
+func TestNextPageSkipsNothingAfterDeletions(t *testing.T) {
+	withSite(t, func(s site) {
+		queue, err := ets.NewOrderedSet[int, bool](s.Service(0).Node, "queue")
+		harness.Check(t, err)
+		for i := range 300 {
+			harness.Check(t, queue.Insert(i, true))
+		}
+		next := links(s.get(observer.Inspector, "/table?node=n0@sim&name=queue", 200), `rel="next"`)[0]
+		for i := range 50 {
+			_, err := queue.Delete(i)
+			harness.Check(t, err)
+		}
+		s.get(observer.Inspector, "/table"+next, 200, "<code>100</code>", "<code>199</code>")
 	})
 }

@@ -60,6 +60,7 @@ func TestSearchFindsWhatIsListed(t *testing.T) {
 			s.get(observer.Inspector, "/workflow-runs?"+query, 200, ">order/eu-77<")
 		}
 		s.get(observer.Inspector, "/workflow-runs?prefix=us/1+", 200, ">order/us/1 <")
+		s.get(observer.Inspector, "/workflow-runs?prefix=us/&status=failed", 200, `value="us/"`)
 		s.get(observer.Inspector, "/workflow-run?run=+order/eu-77+", 200, "approval")
 		s.get(observer.Inspector, "/workflow-run?run=order/us/1+", 200, "approval")
 		for _, prefix := range []string{"+ann", "wallet/annika", "wallet:annika+", "place/wallet:annika"} {
