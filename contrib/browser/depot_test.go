@@ -184,7 +184,7 @@ func TestDurableWork(t *testing.T) {
 	expectFit(t, ctx, url, entity, "entities", "job-queues", "dead-letters", "logs", "processes?sort=restarts",
 		"table?name=barcodes&node="+d.names[0])
 	do(t, ctx, "a phone", chromedp.EmulateViewport(400, 800))
-	visit(t, ctx, url+"processes?sort=restarts&system=1", "Restarts", "Status")
+	visit(t, ctx, url+"processes?sort=restarts&system=1", "Restarts", "idle")
 }
 
 func TestSessionExpires(t *testing.T) {

@@ -27,7 +27,7 @@ func TestObserverDuringAnOutage(t *testing.T) {
 	overview.Await(shows("The cluster is healthy"))
 	browser.Open(site.URL + "/entity?kind=account&key=ann").Await(shows("4711"))
 	database := browser.Open(site.URL + "/database")
-	database.Await(shows("The cluster is healthy") + " && " + shows("PostgreSQL"))
+	database.Await(shows("The cluster is healthy") + " && " + shows("banyan_place"))
 
 	s.Crash()
 	for _, page := range []*chromium.Page{overview, database} {
