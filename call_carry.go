@@ -36,17 +36,17 @@ func Carry[T ~string](name string, key any) {
 	})
 }
 
-// Carried returns the values of ctx that were declared with [Carry], encoded as a string that can be stored.
-// [WithCarried] restores them.
-func Carried(ctx context.Context) (string, error) {
+// CarriedBy returns the values of ctx that were declared with [Carry], encoded as a string that can be stored.
+// WithCarried restores them.
+func (internals) CarriedBy(ctx context.Context) (string, error) {
 	set, err := carry.From(ctx)
 	return string(set), err
 }
 
 // WithCarried returns a context derived from ctx whose carried values are replaced by those in carried, a result
-// of [Carried]. Use it to continue work in a later turn with the values, such as the trace and tenant, that began
+// of CarriedBy. Use it to continue work in a later turn with the values, such as the trace and tenant, that began
 // it.
-func WithCarried(ctx context.Context, carried string) context.Context {
+func (internals) WithCarried(ctx context.Context, carried string) context.Context {
 	return carry.Set(carried).Into(carry.Without(ctx))
 }
 

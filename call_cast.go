@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/effects"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Cast sends a note to a server and does not wait for it to be handled. nil means: it is in the mailbox, or in the
@@ -260,7 +261,7 @@ func Send(ctx context.Context, to PID, m any) error {
 		return holdSend(ctx, from, g, to.String(), m, func(ctx context.Context, m any) error { return Send(ctx, to, m) })
 	}
 	if to.Node != n.name {
-		return n.sendValue(ctx, from, OpSend, to, "", m)
+		return n.sendValue(ctx, from, transport.OpSend, to, "", m)
 	}
 	if err := sendLocal(ctx, from, n.procs.get(to), m); err != nil {
 		return undeliveredOp("send", to.String(), m, err)
@@ -280,7 +281,7 @@ func SendName(ctx context.Context, name, node Atom, m any) error {
 		return holdSend(ctx, from, g, string(name), m, func(ctx context.Context, m any) error { return SendName(ctx, name, node, m) })
 	}
 	if remote {
-		return n.sendValue(ctx, from, OpSendName, PID{Node: node}, name, m)
+		return n.sendValue(ctx, from, transport.OpSendName, PID{Node: node}, name, m)
 	}
 	p := n.names.get(name)
 	if p == nil {
@@ -303,7 +304,7 @@ func SendAlias(ctx context.Context, alias Reference, m any) error {
 		return holdSend(ctx, from, g, alias.String(), m, func(ctx context.Context, m any) error { return SendAlias(ctx, alias, m) })
 	}
 	if alias.Node != n.name {
-		return n.sendTerm(ctx, from, &Signal{Op: OpSendAlias, To: PID{Node: alias.Node}, Ref: alias, Body: Body{Value: m}})
+		return n.sendTerm(ctx, from, &transport.Signal{Op: transport.OpSendAlias, To: PID{Node: alias.Node}, Ref: alias, Body: transport.Body{Value: m}})
 	}
 	if err := sendLocal(ctx, from, n.aliases.get(alias), m); err != nil {
 		return undeliveredOp("send", alias.String(), m, err)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // A server that waits in a call handles nothing else, so calls in a cycle can only time out. When such a call has been
@@ -44,7 +46,7 @@ type waitingCaller struct {
 
 // Cast continues a probe from another node.
 func (m cycleProbe) Cast(k *kernel, _ *Self) error {
-	callee := k.n.addressee(&Signal{To: m.To, Name: m.Name})
+	callee := k.n.addressee(&transport.Signal{To: m.To, Name: m.Name})
 	if callee != nil && len(m.Path) > 0 && callee.follow(m.Path, func() (*call, uint32, bool) { return callee.findRemote(m.Call) }) {
 		callee.probe(m.Path)
 	}

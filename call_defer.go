@@ -114,7 +114,7 @@ func (l Later[R]) Reply(v R) error {
 func (l Later[R]) Fail(err error) error { return l.reply.refuse(err) }
 
 func (l *deferredReply) refuse(err error) error {
-	return l.answer(parcel{}, Nested(reasonOrNormal(err)))
+	return l.answer(parcel{}, internals{}.Nested(reasonOrNormal(err)))
 }
 
 func (l *deferredReply) answer(v parcel, err error) error {

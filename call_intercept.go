@@ -197,14 +197,9 @@ func (p *Self) observeStored(kind string, message any, carried carry.Set, handle
 	return p.observe(kind, message, annotation{carried: carried}, handle)
 }
 
-// Intercept runs f inside the interceptor of the node of ctx, if there is one.
-func (internals) Intercept(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error {
-	return Intercept(ctx, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
-}
-
 // Intercept runs f inside the interceptors of the node that ctx belongs to, and passes s to them. Use it for work
 // that is not a message. If there is no node or no interceptor, it calls f directly.
-func Intercept(ctx context.Context, s Step, f func(context.Context) error) error {
+func (internals) Intercept(ctx context.Context, s Step, f func(context.Context) error) error {
 	var i Interceptor
 	if n := nodeOf(ctx); n != nil {
 		i = n.cfg.interceptor

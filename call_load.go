@@ -2,15 +2,15 @@
 
 package banyan
 
-import "time"
+import (
+	"time"
 
-// Load is how busy a server is, as it says itself with a reply: see Trial.End. Only routed calls are asked for it, on this node
-// and between Banyan nodes.
-type Load struct {
-	Known   bool          // the server said something; the rest is zero otherwise
-	Backlog int           // messages that wait in its mailbox
-	Service time.Duration // how long a routed call keeps it busy, on average of late; 0 if it does not know yet
-}
+	"github.com/banyan-go/banyan/internal/transport"
+)
+
+// Load is how busy a server is, as it reports with its reply to a routed call: see [Trial]. If Known is set, Backlog is
+// the number of its queued messages, and Service the recent average time of such a call.
+type Load = transport.Load
 
 const (
 	serviceSamples = 16                           // what the average forgets: each sample counts for one of so many

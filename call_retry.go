@@ -7,6 +7,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // CallRetry is like [Call], but retries when that is safe and may succeed:
@@ -39,9 +41,9 @@ func (o *outgoing) callRetry(ctx context.Context, opts []CallOption) (parcel, er
 		if o.isRef && gone(err) {
 			return r, err
 		}
-		var over Latch
+		var over turn.Latch
 		t := time.AfterFunc(pause, over.Open)
-		ended := over.Wait(ctx)
+		ended := internals{}.AwaitLatch(ctx, &over)
 		t.Stop()
 		if ended != nil {
 			return r, err

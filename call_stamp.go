@@ -156,7 +156,7 @@ func (r *stampedReply) Result() (any, error) {
 
 func (r *stampedReply) Set(fill func(any) error) {
 	r.reply = envelope{ptr: r.payload.allocate()}
-	r.err = Nested(fill(r.payload.pointerIn(&r.reply)))
+	r.err = internals{}.Nested(fill(r.payload.pointerIn(&r.reply)))
 	if r.err != nil {
 		r.reply = envelope{}
 	}
@@ -169,7 +169,7 @@ func (r *stampedReply) Send() {
 }
 
 func (r *stampedReply) Replace(err error) {
-	r.reply, r.err = envelope{}, Nested(err)
+	r.reply, r.err = envelope{}, internals{}.Nested(err)
 	r.Send()
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 type forgetful struct{ self *Self }
@@ -58,8 +60,8 @@ func TestTicketsOfLostCallersAreDropped(t *testing.T) {
 		r := callRecord[*forgetful, int, neverAnswered]()
 		ask := func(l *remoteNode, i int) {
 			from := PID{Node: "far@h", ID: 9, Creation: 1}
-			body := Body{Kind: BodyCall, Type: &r.asType, Value: &neverAnswered{}, Tag: callOf(i), From: from}
-			n.deliverBody(l, &Signal{Op: OpSend, From: from, To: ref.PID(), Body: body}, nil, nil)
+			body := transport.Body{Kind: transport.BodyCall, Type: &r.asType, Value: &neverAnswered{}, Tag: callOf(i), From: from}
+			n.deliverBody(l, &transport.Signal{Op: transport.OpSend, From: from, To: ref.PID(), Body: body}, nil, nil)
 		}
 		for i := range 1000 {
 			ask(l, i)

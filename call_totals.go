@@ -2,18 +2,11 @@
 
 package banyan
 
-import "sync/atomic"
+import (
+	"sync/atomic"
 
-// CallTotals counts the calls made from a node, to local and remote servers, by outcome. A call to a name that is
-// not registered is not counted.
-type CallTotals struct {
-	Answered     uint64 // the server replied
-	Refused      uint64 // the server returned an error
-	TimedOut     uint64 // no reply arrived before the deadline
-	NotDelivered uint64 // no handler ran: no such process, a full mailbox, or no connection
-	Died         uint64 // the server exited during the call, or the connection to its node was lost
-	GivenUp      uint64 // the caller's context was done, or the caller exited
-}
+	"github.com/banyan-go/banyan/internal/procinfo"
+)
 
 // callEnds counts the calls that have ended without a reply. Those with one cost nothing: each call knows how often
 // it was used.
@@ -69,9 +62,9 @@ func (c *call) used() uint64 {
 
 // CallTotals returns the node's call counts since it started. Its cost grows with the number of processes that
 // make calls.
-func (n *Node) CallTotals() CallTotals {
+func (internals) CallTotals(n *Node) procinfo.CallTotals {
 	e := &n.callEnds
-	t := CallTotals{Refused: e.refused.Load(), TimedOut: e.timedOut.Load(), NotDelivered: e.notDelivered.Load(), Died: e.died.Load(), GivenUp: e.givenUp.Load()}
+	t := procinfo.CallTotals{Refused: e.refused.Load(), TimedOut: e.timedOut.Load(), NotDelivered: e.notDelivered.Load(), Died: e.died.Load(), GivenUp: e.givenUp.Load()}
 	ended := n.sweeper.used() + e.wrapped.Load()
 	t.Answered = ended - min(ended, t.Refused+t.TimedOut+t.NotDelivered+t.Died+t.GivenUp)
 	return t

@@ -55,10 +55,6 @@ type Trial[S any] interface {
 	End(err error, load Load)
 }
 
-// Unmeasured is what a Trial may say of itself: its End has no use for the load. Then the target is not asked for it, and
-// the call costs less.
-type Unmeasured interface{ Unmeasured() }
-
 // Idempotent is what a message may say of itself: handled twice it does no more than once. A Via may then send it again
 // when it is not known whether the first target handled it. After three crashes of its handler the call fails.
 type Idempotent interface{ Idempotent() bool }
@@ -169,7 +165,7 @@ func (o *outgoing) callAttempts(ctx context.Context, n *Node, opts []CallOption,
 		} else {
 			var load Load
 			told := &load
-			if _, unmeasured := t.untypedTrial.(Unmeasured); unmeasured {
+			if _, unmeasured := t.untypedTrial.(turn.Unmeasured); unmeasured {
 				told = nil
 			}
 			r, last = o.callRef(ctx, t.to, opts, until, told)

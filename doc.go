@@ -29,13 +29,6 @@
 //   - Send between nodes: [RegisterCall], [RegisterCast] and [RegisterError].
 //   - Handle a failed call: [ErrNotDelivered].
 //
-// # Names for transport and library authors
-//
-// A transport, such as package dist, implements [Transport] and [Peer], and delivers to the node through [Port].
-// [Signal], [Op], [Body], [BodyKind], [Target], [MessageType], [ReplyType], [SpawnRequest] and [SpawnArgs] describe
-// what it carries. [Behaviour], [Via], [Supervised] and [Leftover] are extension points for packages such as statem,
-// route, supervisor and place. Applications do not need these names.
-//
 // # Messages
 //
 // A message is a value with a method that takes the server's state: Call returns a reply, and Cast does not. The

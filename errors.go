@@ -119,7 +119,7 @@ func (e *ProcessError) Error() string {
 // Unwrap gives the exit reason, and ErrDied or ErrNotDelivered. The reason may be the end of another call, made by the
 // process that died: what that says of its own delivery does not count here.
 func (e *ProcessError) Unwrap() []error {
-	reason := Nested(reasonOrNormal(e.Reason))
+	reason := internals{}.Nested(reasonOrNormal(e.Reason))
 	if e.Delivered {
 		return []error{reason, ErrDied}
 	}
@@ -243,13 +243,13 @@ func (e *NestedError) As(target any) bool {
 // Nested gives the error of a server, or another function of a user, as the answer to a call: a NestedError if something in it
 // could be taken for the runtime's word on that call, else err itself. The runtime does so with each answer; it is for packages
 // that carry answers in their own way.
-func Nested(err error) error {
+func (internals) Nested(err error) error {
 	err = finite(err)
 	switch e := err.(type) {
 	case nil, *NestedError:
 		return err
 	case *notDelivered:
-		return Nested(e.err)
+		return internals{}.Nested(e.err)
 	case *OpError, *ProcessError:
 		return &NestedError{err}
 	}
@@ -274,7 +274,7 @@ func undelivered(err error) error {
 			return u
 		}
 	}
-	return &notDelivered{Nested(err)}
+	return &notDelivered{internals{}.Nested(err)}
 }
 
 // undeliveredErrors are the usual ones: made once, and known on the wire.

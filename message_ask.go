@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -41,10 +42,11 @@ func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error
 	if err := terms.Copy(m.term(), msg, p.node); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
 	}
-	return mt.r, mt.r.msg.address(msg), nil
+	rec := recordOf(mt)
+	return rec, rec.msg.address(msg), nil
 }
 
-func (t *Target) lookupTerm(isCall bool, message any) *MessageType {
+func (t *serverTarget) lookupTerm(isCall bool, message any) transport.MessageType {
 	switch m := message.(type) {
 	case Atom:
 		return t.Lookup(isCall, m, 0)
@@ -102,7 +104,7 @@ func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any)
 	if err != nil {
 		return typed, err
 	}
-	mt := (&Target{state}).lookupTerm(isCall, t)
+	mt := (&serverTarget{state}).lookupTerm(isCall, t)
 	if mt == nil {
 		name, register := messageName(t), "RegisterCast"
 		if s := terms.StructName(t); s != "" {
@@ -120,7 +122,7 @@ func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any)
 		return typed, err
 	}
 	typed.Send = func(ctx context.Context, to any, once string) (any, error) {
-		return mt.r.sendDecoded(ctx, to, mt.r.msg.address(m), once)
+		return recordOf(mt).sendDecoded(ctx, to, recordOf(mt).msg.address(m), once)
 	}
 	typed.ReadOnly = func() bool {
 		reads, ok := m.(readOnlyMessage)

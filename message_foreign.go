@@ -3,7 +3,6 @@
 package banyan
 
 import (
-	"context"
 	"fmt"
 	"reflect"
 
@@ -83,19 +82,6 @@ type TermCaster interface {
 }
 
 var foreignType = reflect.TypeFor[Foreign]()
-
-// CallAny is Call of a process known by its pid only, with any term: gen_server:call(Pid, Term).
-func CallAny(ctx context.Context, to PID, request any, opts ...CallOption) (any, error) { //lint:any terms
-	n := nodeOf(ctx)
-	if n == nil {
-		return nil, undeliveredOp("call", to.String(), request, ErrNoNode)
-	}
-	ref, err := RefOf[Foreign](n, to)
-	if err != nil {
-		return nil, undeliveredOp("call", to.String(), request, err)
-	}
-	return Call(ctx, ref, Ask[any]{request}, opts...)
-}
 
 // Caller is the process whose call is being served: zero if that is none, or an outside goroutine of this node.
 func (p *Self) Caller() PID {

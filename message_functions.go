@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // functionTable holds what Export made known. It only grows, by what the program exports.
@@ -38,7 +39,7 @@ func (n *Node) miss(from PID, f *UndefinedError) {
 type exported struct {
 	run  func(*Self, []any) error
 	key  sched.Key
-	pace Pace
+	pace transport.Pace
 }
 
 type functionKey struct {

@@ -61,7 +61,7 @@ type codedError struct {
 
 // constructor is what RegisterSpawn made known. args of start is a pointer to what it takes, nil if that is nothing.
 type constructor struct {
-	args  *SpawnArgs
+	args  *spawnArgs
 	start func(by Spawner, args any, opts []SpawnOption) (PID, error)
 }
 

@@ -50,7 +50,7 @@ type record struct {
 	wire      atomic.Pointer[wireName]  // set by registration, nil before
 	replyFits atomic.Bool               // the reply's type can come from other nodes
 	checked   atomic.Pointer[wireCheck] // see wireError
-	asType    MessageType               // the record for a transport
+	asType    wireType                  // the record for a transport
 
 	// The only code that is compiled for each type.
 	invoke       invoker

@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -98,6 +99,9 @@ type Option interface{ set(*config) }
 type option func(*config)
 
 func (o option) set(c *config) { o(c) }
+
+// Transport connects a node to others. Use that of package dist.
+type Transport = transport.Transport
 
 // WithTransport connects the node to others; package dist has the one for Erlang's distribution.
 func WithTransport(t Transport) Option { return option(func(c *config) { c.transport = t }) }
@@ -307,7 +311,7 @@ func (p *Self) info() ProcessInfo {
 	if r := p.ext; r != nil {
 		i.Names = append(i.Names, r.names...)
 		i.Parent = r.parent()
-		i.Label, i.Restarts = r.child.labels()
+		i.Label, i.Restarts = r.child.Labels()
 		for pid, l := range r.links {
 			if l.active {
 				i.Links = append(i.Links, pid)

@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/clip"
 )
 
 // The bounds of a rendering.
@@ -140,7 +142,7 @@ func text(v reflect.Value) any {
 		return Atom(s)
 	}
 	if len(s) > renderText {
-		return truncate(s, renderText-1) + "..."
+		return clip.Prefix(s, renderText) + "..."
 	}
 	return s
 }

@@ -7,39 +7,20 @@ import (
 	"sync/atomic"
 	"time"
 	"unsafe"
-)
 
-// A Sample holds the counters and status of one process that can be read without allocating. See [Node.Samples].
-type Sample struct {
-	PID      PID
-	Kind     string // type of the server's state, or function of a plain process
-	Runtime  bool   // whether Kind belongs to one of Banyan's own packages
-	Name     Atom   // first registered name, if any
-	Label    string // child ID under its supervisor; see [Supervised]
-	Parent   PID
-	Restarts uint64 // restarts of that child
-	In, Out  uint64 // messages received and sent
-	Turns    uint64 // messages handled
-	Queue    int    // messages waiting
-	Bytes    int64  // approximate size of the mailbox
-	Running  bool   // in a handler, or scheduled to run one
-	Waiting  bool   // blocked in a handler, for example on a call
-	Plain    bool   // a plain process, which runs on its own goroutine until it exits
-	Started  time.Time
-	// Suspended reports whether the server is waiting for [Resume]. A suspended server also counts as Running.
-	Suspended bool
-}
+	"github.com/banyan-go/banyan/internal/procinfo"
+)
 
 // Samples calls f for each process until f returns false. Unlike [Node.Processes] it does not allocate, so it
 // suits tools that scan all processes repeatedly. The Sample is reused, and f must not retain it.
-func (n *Node) Samples(f func(s *Sample) bool) { n.samples(true, f) }
+func (internals) Samples(n *Node, f func(s *procinfo.Sample) bool) { n.samples(true, f) }
 
-// BriefSamples is like [Node.Samples], but faster. It leaves Name, Label, Parent, Restarts, Started and Suspended
-// zero, because reading them takes most of the time. Use [Node.Complete] to fill them in for selected processes.
-func (n *Node) BriefSamples(f func(s *Sample) bool) { n.samples(false, f) }
+// BriefSamples is like Samples, but faster. It leaves Name, Label, Parent, Restarts, Started and Suspended
+// zero, because reading them takes most of the time. Use CompleteSample to fill them in for selected processes.
+func (internals) BriefSamples(n *Node, f func(s *procinfo.Sample) bool) { n.samples(false, f) }
 
-// Complete fills in the fields of s that [Node.BriefSamples] omits. It does nothing if the process has exited.
-func (n *Node) Complete(s *Sample) {
+// CompleteSample fills in the fields of s that BriefSamples omits. It does nothing if the process has exited.
+func (internals) CompleteSample(n *Node, s *procinfo.Sample) {
 	if p := n.procs.get(s.PID); p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -47,8 +28,8 @@ func (n *Node) Complete(s *Sample) {
 	}
 }
 
-func (n *Node) samples(complete bool, f func(s *Sample) bool) {
-	var s Sample
+func (n *Node) samples(complete bool, f func(s *procinfo.Sample) bool) {
+	var s procinfo.Sample
 	var batch [sampleBatch]*Self
 	var last lastFunction
 	size := 0
@@ -87,7 +68,7 @@ func (p *Self) prefetch() {
 	p.co.Load()
 }
 
-func (p *Self) sample(s *Sample, complete bool, last *lastFunction) {
+func (p *Self) sample(s *procinfo.Sample, complete bool, last *lastFunction) {
 	p.mu.Lock()
 	s.PID, s.Kind, s.Runtime = p.pid, p.kind.name, p.kind.own
 	s.In, s.Out, s.Turns = p.stats.in, p.stats.out, p.stats.turns
@@ -121,13 +102,13 @@ func (p *Self) unhandledLocked() int {
 	return max(n, 0)
 }
 
-func (p *Self) completeLocked(s *Sample) {
+func (p *Self) completeLocked(s *procinfo.Sample) {
 	if r := p.ext; r != nil {
 		s.Parent, s.Suspended = r.parent(), r.suspended != nil
 		if len(r.names) > 0 {
 			s.Name = r.names[0]
 		}
-		s.Label, s.Restarts = r.child.labels()
+		s.Label, s.Restarts = r.child.Labels()
 		s.Started = p.startedLocked()
 	}
 }
@@ -145,14 +126,6 @@ func (l *lastFunction) of(f func(*Self) error) (name string, own bool) {
 		l.name, l.own = functionOf(f)
 	}
 	return l.name, l.own
-}
-
-// labels are the child's name and its restarts; c may be nil.
-func (c *Child) labels() (id string, restarts uint64) {
-	if c == nil {
-		return "", 0
-	}
-	return c.ID, c.Restarts.Load()
 }
 
 // startedLocked is when the process was started; zero if it has no relations that could tell. With mu held.

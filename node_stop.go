@@ -43,11 +43,11 @@ func (internals) Stopping(n *Node) bool { return n.stopBegun.Load() }
 //
 // If the node is already stopping or has stopped, AtStop calls f itself, with a canceled context, so that the
 // cleanup still happens.
-func (n *Node) AtStop(f func(context.Context)) { n.AtStopUntil(nil, f) }
+func (n *Node) AtStop(f func(context.Context)) { internals{}.AtStopUntil(n, nil, f) }
 
 // AtStopUntil is like [Node.AtStop], but closing over cancels the hook. Use it for a resource that may be released
 // before the node stops. The node drops its reference to a canceled hook when the next hook is registered.
-func (n *Node) AtStopUntil(over <-chan struct{}, f func(context.Context)) {
+func (internals) AtStopUntil(n *Node, over <-chan struct{}, f func(context.Context)) {
 	hook := stopHook{over, f, n.sched.Time(max(n.sched.Exact(), 1))} // comparable with ProcessInfo.Started
 	n.procs.mu.Lock()
 	if !n.hooksTaken {

@@ -9,45 +9,9 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/turn"
 )
-
-// SystemOp is what a system message asks for.
-type SystemOp uint8
-
-// The operations that servers know.
-const (
-	SystemGetState SystemOp = iota + 1
-	SystemGetStatus
-	SystemSuspend
-	SystemResume
-	SystemTerminate
-)
-
-// atom is its name in Erlang's module sys.
-func (o SystemOp) atom() Atom {
-	return [...]Atom{"", "get_state", "get_status", "suspend", "resume", "terminate"}[o]
-}
-
-// SystemRequest is a system message to a server, as Erlang's module sys sends them: the runtime serves it on the server's
-// turn, in order with its other messages.
-type SystemRequest struct {
-	Op SystemOp
-	// Reason is why the server is to end, for SystemTerminate.
-	Reason error
-	// Answer makes the reply to SystemGetState and SystemGetStatus. It runs on the server's turn.
-	Answer func(ServerStatus) any //lint:any a term
-}
-
-// ServerStatus is what a server's runtime knows of it.
-type ServerStatus struct {
-	PID, Parent PID
-	Name        Atom   // registered name, if any
-	Kind        string // the type of the state
-	Suspended   bool
-	Trapping    bool
-	State       any //lint:any see Inspect
-}
 
 // Inspector is what a server's state may have to say what Inspect, and sys:get_state of Erlang, show of it. It runs on the
 // server's turn, and gives a value that can be sent.
@@ -60,7 +24,7 @@ type Inspector interface {
 // slices as lists. What lies behind a pointer, or beside a lock, may be in use by others: only its type is named. A field whose type
 // has LogValue (slog.LogValuer) is shown as logs show it: give secrets such a type.
 func Inspect(ctx context.Context, pid PID) (any, error) { //lint:any a state
-	state, err := systemCall(ctx, pid, SystemRequest{Op: SystemGetState})
+	state, err := systemCall(ctx, pid, transport.SystemRequest{Op: transport.SystemGetState})
 	if err != nil {
 		return nil, err
 	}
@@ -70,24 +34,24 @@ func Inspect(ctx context.Context, pid PID) (any, error) { //lint:any a state
 // Suspend makes a server stop at its next message: until Resume it serves system messages only. The others wait, within
 // its mailbox's bounds; exit signals count as ever.
 func Suspend(ctx context.Context, pid PID) error {
-	_, err := systemCall(ctx, pid, SystemRequest{Op: SystemSuspend})
+	_, err := systemCall(ctx, pid, transport.SystemRequest{Op: transport.SystemSuspend})
 	return err
 }
 
 // Resume lets a suspended server go on.
 func Resume(ctx context.Context, pid PID) error {
-	_, err := systemCall(ctx, pid, SystemRequest{Op: SystemResume})
+	_, err := systemCall(ctx, pid, transport.SystemRequest{Op: transport.SystemResume})
 	return err
 }
 
 // systemQuery is a SystemRequest as a call. Invariant: nobody writes to it.
-type systemQuery struct{ req *SystemRequest }
+type systemQuery struct{ req *transport.SystemRequest }
 
 // Immutable marks it as safe to share.
 func (systemQuery) Immutable() {}
 
 // MarshalTerm is for those that Inspect, Suspend and Resume send.
-func (q systemQuery) MarshalTerm() (any, error) { return q.req.Op.atom(), nil }
+func (q systemQuery) MarshalTerm() (any, error) { return q.req.Op.Atom(), nil }
 
 // systemRecord is the record of system messages: a call with a count.
 var systemRecord = sync.OnceValue(func() *record {
@@ -113,7 +77,7 @@ const okAtom Atom = "ok"
 // Call serves it.
 func (q systemQuery) Call(_ Foreign, self *Self) (any, error) {
 	switch q.req.Op {
-	case SystemSuspend:
+	case transport.SystemSuspend:
 		if self.suspended() {
 			return okAtom, nil
 		}
@@ -122,14 +86,14 @@ func (q systemQuery) Call(_ Foreign, self *Self) (any, error) {
 		}
 		self.serveSystem()
 		return nil, nil
-	case SystemResume:
+	case transport.SystemResume:
 		self.mu.Lock()
 		if self.ext != nil {
 			self.ext.suspended = nil
 		}
 		self.mu.Unlock()
 		return okAtom, nil
-	case SystemTerminate:
+	case transport.SystemTerminate:
 		self.Stop(q.req.Reason)
 		return okAtom, nil
 	}
@@ -145,8 +109,8 @@ func (q systemQuery) Call(_ Foreign, self *Self) (any, error) {
 }
 
 // status is for the server's own turn.
-func (p *Self) status() (st ServerStatus, err error) {
-	st = ServerStatus{PID: p.pid, Kind: p.kind.name, Suspended: p.suspended()}
+func (p *Self) status() (st transport.ServerStatus, err error) {
+	st = transport.ServerStatus{PID: p.pid, Kind: p.kind.name, Suspended: p.suspended()}
 	p.mu.Lock()
 	st.Trapping = p.trap
 	if r := p.ext; r != nil {
@@ -261,9 +225,9 @@ func (p *Self) enqueueSystem(e *envelope, from caller) error {
 }
 
 // systemCall sends a system message and waits for the answer.
-func systemCall(ctx context.Context, pid PID, req SystemRequest) (any, error) {
+func systemCall(ctx context.Context, pid PID, req transport.SystemRequest) (any, error) {
 	op := func(err error) error {
-		return &OpError{Op: string(req.Op.atom()), To: pid.String(), Err: err}
+		return &OpError{Op: string(req.Op.Atom()), To: pid.String(), Err: err}
 	}
 	n := nodeOf(ctx)
 	if n == nil {
@@ -304,21 +268,21 @@ func (c *call) sendSystem(ctx context.Context, pid PID, from caller, gen uint32)
 }
 
 // deliverSystem queues a system message that came from another node, to a server.
-func (n *Node) deliverSystem(l *remoteNode, s *Signal, q *Self) {
+func (n *Node) deliverSystem(l *remoteNode, s *transport.Signal, q *Self) {
 	b := &s.Body
-	req, ok := b.Value.(*SystemRequest)
+	req, ok := b.Value.(*transport.SystemRequest)
 	if q == nil || !ok {
 		return // the asker's monitor tells
 	}
 	c := &call{node: n, remote: &remoteCaller{l: l, callee: q.pid, from: b.From, tag: b.Tag, term: b.TagTerm}}
-	deliver := func(req *SystemRequest) {
+	deliver := func(req *transport.SystemRequest) {
 		c.query.ptr = unsafe.Pointer(&systemQuery{req})
 		gen := c.begin(systemRecord(), 0)
 		if err := q.enqueueSystem(&envelope{rec: c.rec, ptr: unsafe.Pointer(c), gen: gen}, caller{}); err != nil {
 			l.control(replySignal(c.remote.from, c.remote.tag, c.remote.term, nil, undelivered(err)))
 		}
 	}
-	if req.Op == SystemGetState && req.Answer != nil {
+	if req.Op == transport.SystemGetState && req.Answer != nil {
 		l.answerState(req, deliver)
 	} else {
 		deliver(req)

@@ -7,23 +7,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
-// Totals holds counters summed over all processes that a node has run since it started.
-type Totals struct {
-	Started uint64
-	// Crashed, Killed and Ended count the processes that have exited: with an error or panic (their own or
-	// another process's), by a kill, and gracefully.
-	Crashed, Killed, Ended uint64
-	// Restarted counts the processes that a supervisor started as a restart. See [Supervised].
-	Restarted uint64
-	// In and Out count messages received and sent.
-	In, Out uint64
-}
-
 // Totals returns the node's process counters. It visits every process, which takes a few milliseconds for 100,000.
-func (n *Node) Totals() Totals {
+func (internals) Totals(n *Node) procinfo.Totals {
 	n.procs.mu.Lock()
 	t := n.procs.past
 	t.Started = t.Crashed + t.Killed + t.Ended + uint64(n.procs.live)
@@ -38,16 +28,16 @@ func (n *Node) Totals() Totals {
 	return t
 }
 
-// Past is like [Node.Totals], but does not visit the running processes: In and Out cover only those that have
-// exited, and Started is zero. It is for callers that already scan the running processes with [Node.Samples].
-func (n *Node) Past() Totals {
+// Past is like Totals, but does not visit the running processes: In and Out cover only those that have
+// exited, and Started is zero. It is for callers that already scan the running processes with Samples.
+func (internals) Past(n *Node) procinfo.Totals {
 	n.procs.mu.Lock()
 	defer n.procs.mu.Unlock()
 	return n.procs.past
 }
 
 // addEnd counts a process that has ended.
-func (t *Totals) addEnd(c counters, reason error) {
+func addEnd(t *procinfo.Totals, c counters, reason error) {
 	t.In += c.in
 	t.Out += c.out
 	switch {
@@ -60,19 +50,6 @@ func (t *Totals) addEnd(c counters, reason error) {
 	}
 }
 
-// Crash describes a process that exited abnormally or failed to start. See [Node.Crashes].
-type Crash struct {
-	At          time.Time
-	PID         PID
-	Name        Atom   // registered name, if any
-	Label       string // child ID under its supervisor; see [Supervised]
-	Kind        string
-	Reason      string
-	LastMessage string // type of the message it was handling, if any
-	Stack       string // stack trace, if it panicked
-	Start       bool   // whether it failed to start
-}
-
 // The bounds of what is remembered of crashes.
 const (
 	keepCrashes = 64
@@ -83,7 +60,7 @@ const (
 // crashList remembers the last crashes.
 type crashList struct {
 	mu   sync.Mutex
-	list []Crash // a ring once it is full
+	list []procinfo.Crash // a ring once it is full
 	next int
 }
 
@@ -99,10 +76,13 @@ func crashText(reason error) string {
 	return guard.ErrorText(reason)
 }
 
-func (l *crashList) add(r CrashReport, child *Child) {
-	label, _ := child.labels()
+func (l *crashList) add(r CrashReport, child *procinfo.Child) {
+	label, _ := child.Labels()
 	reason := crashText(r.Reason)
-	c := Crash{time.Now(), r.PID, r.Name, label, r.Kind, truncate(reason, keepReason), r.LastMessage, truncate(r.Stack, keepStack), r.Start}
+	c := procinfo.Crash{
+		At: time.Now(), PID: r.PID, Name: r.Name, Label: label, Kind: r.Kind, Reason: clip.Prefix(reason, keepReason),
+		LastMessage: r.LastMessage, Stack: clip.Prefix(r.Stack, keepStack), Start: r.Start,
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.list) < keepCrashes {
@@ -114,9 +94,9 @@ func (l *crashList) add(r CrashReport, child *Child) {
 }
 
 // Crashes returns the node's most recent crashes, up to 64, oldest first.
-func (n *Node) Crashes() []Crash {
+func (internals) Crashes(n *Node) []procinfo.Crash {
 	l := &n.crashes
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append(append([]Crash(nil), l.list[l.next:]...), l.list[:l.next]...)
+	return append(append([]procinfo.Crash(nil), l.list[l.next:]...), l.list[:l.next]...)
 }

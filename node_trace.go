@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -99,11 +100,11 @@ func (table *traceTable) begin(p *Self, s Step, carried carry.Set) (done func(er
 	if takers == nil {
 		return nil
 	}
-	e := carry.Event{At: now, Kind: s.Kind, Message: clip(fmt.Sprintf("%T%+[1]v", s.Message)), Queued: s.Queued, Values: string(carried)}
+	e := carry.Event{At: now, Kind: s.Kind, Message: clip.Text(fmt.Sprintf("%T%+[1]v", s.Message), maxTracedText), Queued: s.Queued, Values: string(carried)}
 	return func(err error) {
 		e.Took = time.Since(now)
 		if err != nil {
-			e.Error = clip(guard.ErrorText(err))
+			e.Error = clip.Text(guard.ErrorText(err), maxTracedText)
 		}
 		table.mu.Lock()
 		defer table.mu.Unlock()
@@ -113,10 +114,4 @@ func (table *traceTable) begin(p *Self, s Step, carried carry.Set) (done func(er
 	}
 }
 
-func clip(text string) string {
-	const most = 300
-	if len(text) > most {
-		text = text[:most] + "..."
-	}
-	return strings.ToValidUTF8(text, "?")
-}
+const maxTracedText = 300 // bytes

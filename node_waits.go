@@ -5,6 +5,7 @@ package banyan
 import (
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -12,8 +13,8 @@ import (
 func (internals) Waits(n *Node) sched.Waits { return n.sched.Waits() }
 
 // SampleOf describes the process of a task that Waits has returned. The process may have exited since.
-func (internals) SampleOf(t *sched.Task) Sample {
-	var s Sample
+func (internals) SampleOf(t *sched.Task) procinfo.Sample {
+	var s procinfo.Sample
 	processOf(t).sample(&s, true, &lastFunction{})
 	return s
 }

@@ -38,7 +38,7 @@ type Self struct {
 	trap       bool         // exit signals become messages
 	labelled   bool         // the runner's own, here because it fills a gap: the profiler is to know the process itself, see ownLabels
 	unmeasured uint8        // the runner's own, here because it fills a gap: calls before the clock is read again, see measure
-	hooks      uint8        // written before the process runs: hookConfirm, hookGate and hookUse
+	hooks      uint8        // written before the process runs: hookGate and hookUse
 	batch      atomic.Int32 // messages of outer that the runner took and may not have handled yet
 	dead       endFlag      // written with mu held; here because it fills a gap
 	outer      *buffer      // newer than first; nil when empty
@@ -304,9 +304,6 @@ func (p *Self) handle1(e *envelope) {
 		p.behave(e)
 	} else {
 		e.rec.run(p, e)
-	}
-	if p.hooks&hookConfirm != 0 && e.rec.kind != kindCall && !(p.stopped && Abnormal(p.stopWhy)) { // runCall has done it before the reply
-		p.confirm()
 	}
 	if p.hooks&hookUse != 0 {
 		p.noteUse(e)

@@ -5,6 +5,8 @@ package banyan
 import (
 	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // A departure is the stop of a server whose queued casts go to a successor. The server stops after its current turn,
@@ -32,7 +34,7 @@ func (e *envelope) canMove() bool { return e.gen != directCast && e.rec.wire.Loa
 // courier takes the casts of a departing server. Its methods are called on the server's turn, in this order.
 type courier interface {
 	// Accepts reports whether the queued casts can go to the successor.
-	Accepts(casts []Leftover) bool
+	Accepts(casts []turn.Leftover) bool
 	// Declined ends the departure: the server has messages that only it can handle, and continues.
 	Declined()
 	// Terminating precedes Terminate.
@@ -41,7 +43,7 @@ type courier interface {
 	Park()
 	// Take replaces the function of the option Leftovers. It is also called after a crash, and on any goroutine
 	// after a kill in Terminate.
-	Take(casts []Leftover)
+	Take(casts []turn.Leftover)
 }
 
 // departure is guarded by the server's mu.
@@ -104,7 +106,7 @@ func (p *Self) stays() bool {
 
 // queuedCasts returns the casts in the mailbox, except those of timers. portable is false if it has a plain message, or
 // a cast that cannot move. With mu held, on the server's turn.
-func (p *Self) queuedCasts() (casts []Leftover, portable bool) {
+func (p *Self) queuedCasts() (casts []turn.Leftover, portable bool) {
 	var queues [][]envelope
 	if b := p.inner; b != nil {
 		queues = append(queues, b.env[b.pos:])
@@ -146,15 +148,15 @@ func (internals) Depart(p *Self, reason error, c courier) { p.depart(reason, c) 
 func (internals) WatchGoroutines(p *Self, f func(delta int32)) { p.life().watch = f }
 
 // IsDirect reports whether another goroutine of the node has sent a leftover to the process's Ref or name.
-func (internals) IsDirect(l Leftover) bool { return l.gen == directCast }
+func (internals) IsDirect(l turn.Leftover) bool { return l.Gen == directCast }
 
 // IsOwn reports whether the process's own turn has sent a leftover to its Ref or name.
-func (internals) IsOwn(l Leftover) bool { return l.gen == ownCast }
+func (internals) IsOwn(l turn.Leftover) bool { return l.Gen == ownCast }
 
 // MoveTimers says that the timers of CastAfter will go to a successor, so that their messages must be registered. The
 // types that the constructor has used are exempt, because the successor's uses them again. The result reports whether
 // a leftover of a timer moves. Call it at the end of the constructor.
-func (internals) MoveTimers(p *Self) (moves func(Leftover) bool) {
+func (internals) MoveTimers(p *Self) (moves func(turn.Leftover) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var exempt []*record
@@ -162,7 +164,7 @@ func (internals) MoveTimers(p *Self) (moves func(Leftover) bool) {
 		p.related().movesTimers = true
 		exempt = p.ext.startTimers
 	}
-	return func(l Leftover) bool { return !slices.Contains(exempt, l.rec) }
+	return func(l turn.Leftover) bool { return !slices.Contains(exempt, recordOfLeftover(l)) }
 }
 
 func (p *Self) noteStartTimer(rec *record) {
@@ -187,8 +189,8 @@ func (internals) DueOf(t *Timer) time.Time {
 }
 
 // MessageOf is NewMessage for a leftover. It reports false if the server cannot handle that.
-func (internals) MessageOf(p *Self, l Leftover) (Message, bool) {
-	l.gen = timerCast
+func (internals) MessageOf(p *Self, l turn.Leftover) (Message, bool) {
+	l.Gen = timerCast
 	e, ok := p.envelopeOf(l)
 	return Message{&e, true}, ok
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -365,7 +366,7 @@ func (p *Self) crashReport(rel *relations, reason error) {
 	if rel != nil && len(rel.names) > 0 {
 		r.Name = rel.names[0]
 	}
-	var child *Child
+	var child *procinfo.Child
 	if rel != nil {
 		child = rel.child
 	}

@@ -20,9 +20,8 @@ type gate = turn.Gate[*Self]
 
 // Bits of Self.hooks.
 const (
-	hookConfirm = 1 << iota // see BeforeReply
-	hookGate
-	hookUse // see OnUse
+	hookGate = 1 << iota
+	hookUse  // see OnUse
 )
 
 // anyGate is set when the first server with a gate starts. Until then Cast need not find out who sends.
@@ -202,7 +201,7 @@ func (r *heldReply) Plain() bool {
 }
 
 func (r *heldReply) Replace(err error) {
-	r.reply, r.err = envelope{}, Nested(err)
+	r.reply, r.err = envelope{}, internals{}.Nested(err)
 	r.Send()
 }
 
@@ -372,7 +371,7 @@ func (p *Self) do(f func()) {
 	_, _ = p.enqueue(&e, nil, true) // a dead process has nothing to do
 }
 
-func (p *Self) deliverLeftover(l Leftover) error {
+func (p *Self) deliverLeftover(l turn.Leftover) error {
 	e, ok := p.envelopeOf(l)
 	if !ok {
 		return nil

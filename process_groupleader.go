@@ -2,7 +2,11 @@
 
 package banyan
 
-import "context"
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/internal/transport"
+)
 
 // userName is who takes the output of processes without a group leader, as on Erlang's nodes.
 const userName Atom = "user"
@@ -28,7 +32,7 @@ func SetGroupLeader(ctx context.Context, leader, pid PID) error {
 		n.procs.get(pid).led(leader)
 		return nil
 	}
-	return n.sendTerm(ctx, callerOf(ctx), &Signal{Op: OpGroupLeader, From: leader, To: pid})
+	return n.sendTerm(ctx, callerOf(ctx), &transport.Signal{Op: transport.OpGroupLeader, From: leader, To: pid})
 }
 
 // led changes the group leader; nobody, and a dead process, needs none.

@@ -20,7 +20,7 @@ type kind struct {
 	name   string
 	own    bool            // its type is one of Banyan's own packages
 	labels context.Context // Go's profiler shows them
-	target Target
+	target serverTarget
 	// The scheduler's keys for the constructor, and for all turns that no typed message begins.
 	startKey, otherKey sched.Key
 }
@@ -36,7 +36,7 @@ func kindFor(server reflect.Type, name string) *kind {
 	if k, ok := kinds.Load(key); ok {
 		return k.(*kind)
 	}
-	k := &kind{server: server, name: name, labels: pprof.WithLabels(context.Background(), pprof.Labels("banyan", name)), target: Target{server}}
+	k := &kind{server: server, name: name, labels: pprof.WithLabels(context.Background(), pprof.Labels("banyan", name)), target: serverTarget{server}}
 	k.startKey, k.otherKey = sched.NewKey(), sched.NewKey()
 	k.own = server != nil && isOwn(server)
 	got, _ := kinds.LoadOrStore(key, k)

@@ -8,34 +8,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/turn"
 )
-
-// A Leftover is a cast that a server had not handled when it exited. See [Leftovers].
-type Leftover struct {
-	Note    any       // pointer to the message
-	Due     time.Time // when its [CastAfter] timer was due, or zero if it was in the mailbox
-	rec     *record
-	gen     uint32 // of its envelope; timerCast if a timer put it into the mailbox
-	carried carry.Set
-}
 
 // Leftovers returns an option that passes a server's unhandled casts to f when the server stops gracefully: first
 // those in its mailbox, in arrival order, and then those of pending [CastAfter] timers. Another server can take
-// them over with [Self.Inherit]. f is called before links and monitors are notified, and only if there are such
+// them over with Inherit. f is called before links and monitors are notified, and only if there are such
 // casts.
 //
 // Without this option, and after a crash or a kill, the casts are dropped. Queued calls are not included: they
 // fail with [ErrNotDelivered]. The option applies only to servers.
-func Leftovers(f func([]Leftover)) SpawnOption {
+func (internals) Leftovers(f func([]turn.Leftover)) SpawnOption {
 	return spawnOption(func(c *spawnConfig) { c.leave = f })
 }
 
-// Name returns the wire name of the message's type and its number of fields, which identify the type to
-// [NewLeftover]. The name is empty if the type was not registered with [RegisterCast].
-func (l Leftover) Name() (name string, fields int) {
-	w := l.rec.wire.Load()
+// LeftoverName returns the wire name of the message's type and its number of fields, which identify the type to
+// NewLeftover. The name is empty if the type was not registered with [RegisterCast].
+func (internals) LeftoverName(l turn.Leftover) (name string, fields int) {
+	w := recordOfLeftover(l).wire.Load()
 	switch {
 	case w == nil:
 		return "", 0
@@ -45,32 +36,33 @@ func (l Leftover) Name() (name string, fields int) {
 	return string(w.tag), w.fields
 }
 
-// NewLeftover returns a Leftover whose Note points to a new message, into which the caller can decode a cast that
-// was left on another node. name and fields are the results of [Leftover.Name]. ok is false if this program has
-// registered no such cast for servers with state S.
-func NewLeftover[S any](name string, fields int) (l Leftover, ok bool) {
-	return newLeftover(reflect.TypeFor[S](), name, fields)
-}
-
-func newLeftover(server reflect.Type, name string, fields int) (l Leftover, ok bool) {
+// NewLeftover returns a Leftover to decode a cast into, which another node has left for a server with that state. name
+// and fields are the results of LeftoverName. ok is false if no such cast is registered.
+func (internals) NewLeftover(server reflect.Type, name string, fields int) (l turn.Leftover, ok bool) {
+	var rec *record
 	if strct, is := strings.CutPrefix(name, "%"); is {
-		l.rec, _ = wire.structs.Load(structKey{server, kindCast, strct})
+		rec, _ = wire.structs.Load(structKey{server, kindCast, strct})
 	} else {
-		l.rec, _ = wire.tagged.Load(tagKey{server, kindCast, Atom(name), fields})
+		rec, _ = wire.tagged.Load(tagKey{server, kindCast, Atom(name), fields})
 	}
-	if l.rec == nil {
+	if rec == nil {
 		return l, false
 	}
-	l.Note = l.rec.asType.New()
-	return l, true
+	return turn.Leftover{Note: rec.asType.New(), Record: rec}, true
 }
 
-// Inherit queues the casts that another server of the same type has left; see [Leftovers]. If the constructor
+// recordOfLeftover returns nil for the zero Leftover.
+func recordOfLeftover(l turn.Leftover) *record {
+	rec, _ := l.Record.(*record)
+	return rec
+}
+
+// Inherit queues the casts that another server of the same type has left; see Leftovers. If the constructor
 // calls it, they are handled before all other messages. Mailbox limits do not apply to them.
 //
 // A cast with a Due time is delivered at that time, unless the process already has its own timer for that message
 // type. A cast that the process has no handler for is dropped.
-func (p *Self) Inherit(list []Leftover) {
+func (internals) Inherit(p *Self, list []turn.Leftover) {
 	_, mine := p.mine()
 	first := mine && p.plain == nil && p.starting.Load() != nil
 	awaited := map[*record]bool{}
@@ -88,31 +80,33 @@ func (p *Self) Inherit(list []Leftover) {
 }
 
 // envelopeOf wraps a leftover. One that the process cannot handle is dropped and counted.
-func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
-	if l.rec != nil && (l.rec.server == p.kind.server || p.kind.server != nil && p.kind.server.AssignableTo(l.rec.server)) {
-		e = envelope{rec: l.rec, ptr: l.rec.msg.address(l.Note)}
+func (p *Self) envelopeOf(l turn.Leftover) (e envelope, ok bool) {
+	rec := recordOfLeftover(l)
+	if rec != nil && (rec.server == p.kind.server || p.kind.server != nil && p.kind.server.AssignableTo(rec.server)) {
+		e = envelope{rec: rec, ptr: rec.msg.address(l.Note)}
 	}
 	if e.ptr == nil {
 		p.node.deadLetters.Add(1)
 		return e, false
 	}
-	if l.gen == timerCast {
+	if l.Gen == timerCast {
 		e.gen = timerCast
 	}
-	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
-	if l.carried != "" {
-		e.annotate(p.annotate(l.rec, l.carried))
+	e.size = uint32(min(rec.msg.plan.Size(e.ptr), 1<<31))
+	if l.Carried != "" {
+		e.annotate(p.annotate(rec, l.Carried))
 	}
 	return e, true
 }
 
 // inheritTimer keeps the results of awaits in awaited, because each is a search of all timers.
-func (p *Self) inheritTimer(l Leftover, e envelope, awaited map[*record]bool) {
-	if _, known := awaited[l.rec]; !known {
-		awaited[l.rec] = p.awaits(l.rec)
+func (p *Self) inheritTimer(l turn.Leftover, e envelope, awaited map[*record]bool) {
+	rec := recordOfLeftover(l)
+	if _, known := awaited[rec]; !known {
+		awaited[rec] = p.awaits(rec)
 	}
-	if !awaited[l.rec] {
-		(&Timer{p: p, rec: l.rec, inherited: true, typed: func() (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
+	if !awaited[rec] {
+		(&Timer{p: p, rec: rec, inherited: true, typed: func() (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
 	}
 }
 
@@ -130,7 +124,7 @@ func (p *Self) enqueueFirst(e *envelope) {
 
 // InheritFirst is Inherit for casts without a Due time, which precede all queued messages. Call it on the
 // server's turn.
-func (internals) InheritFirst(p *Self, list []Leftover) {
+func (internals) InheritFirst(p *Self, list []turn.Leftover) {
 	var inherited []envelope
 	for _, l := range list {
 		if e, ok := p.envelopeOf(l); ok {
@@ -187,7 +181,7 @@ func (p *Self) takeNotes(first *envelope, outer *buffer) (notes []envelope) {
 
 // leaveNotes hands on what a process leaves. The relations belong to the caller.
 func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
-	var list []Leftover
+	var list []turn.Leftover
 	for i := range notes {
 		list = append(list, notes[i].leftover())
 	}
@@ -202,13 +196,13 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 			list = append(list, l)
 		}
 	}
-	coldsort.Sort(list[waiting:], func(a, b Leftover) int { return a.Due.Compare(b.Due) })
+	coldsort.Sort(list[waiting:], func(a, b turn.Leftover) int { return a.Due.Compare(b.Due) })
 	if len(list) > 0 {
 		r.leave(list)
 	}
 }
 
 // leftover is the note in an envelope.
-func (e *envelope) leftover() Leftover {
-	return Leftover{Note: e.rec.msg.pointer(e.rec.msg.onHeap(e.parcel())), rec: e.rec, gen: e.gen, carried: e.annotation().carried}
+func (e *envelope) leftover() turn.Leftover {
+	return turn.Leftover{Note: e.rec.msg.pointer(e.rec.msg.onHeap(e.parcel())), Record: e.rec, Gen: e.gen, Carried: e.annotation().carried}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/sched"
 	"github.com/banyan-go/banyan/internal/stack"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // plainProcess is what a process with its own goroutine has besides. The embedded part is the right to run, and where it
@@ -21,8 +22,8 @@ type plainProcess struct {
 	sched.Plain
 	g     atomic.Uintptr
 	fn    func(*Self) error
-	turns *Turns // on whose reader it runs, nil: on a goroutine of its own; the goroutine's
-	pace  *Pace  // of the function it was started for
+	turns *readerTurns    // on whose reader it runs, nil: on a goroutine of its own; the goroutine's
+	pace  *transport.Pace // of the function it was started for
 	// unwatched is called when its parent stops monitoring it, or is nil. Self.mu guards it.
 	unwatched func()
 	taken     int64 // bytes of messages taken out of the save queue that are still charged to the mailbox; the goroutine's

@@ -6,7 +6,10 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan/internal/pausepoint"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // relations are what ties a process to others. Most have few, so they are made when the first is; guarded by the
@@ -25,14 +28,13 @@ type relations struct {
 	aliases      map[Reference]bool // true: gone after one message
 	ancestry     *ancestry          // nil if it has neither a parent nor a group leader
 	onCrash      func(CrashReport)
-	confirm      func(*Self) error // see BeforeReply
-	onUse        func()            // see OnUse
-	gate         gate              // see package turn
-	formerGate   gate              // replaces gate once the process has been killed
-	interrupted  bool              // user code has seen an exit signal
-	exposed      exposure          // see expose
-	requestStops bool              // see RequestStops
-	leave        func([]Leftover)  // see Leftovers
+	onUse        func()                // see OnUse
+	gate         gate                  // see package turn
+	formerGate   gate                  // replaces gate once the process has been killed
+	interrupted  bool                  // user code has seen an exit signal
+	exposed      exposure              // see expose
+	requestStops bool                  // see RequestStops
+	leave        func([]turn.Leftover) // see Leftovers
 	idleStop     *idleStop
 	departure    *departure
 	startTimers  []*record     // the types for which the constructor has called CastAfter
@@ -47,8 +49,8 @@ type relations struct {
 	suspended *waiter           // of the server that waits for Resume, nil if it is not suspended
 	systems   int               // system messages in the mailbox
 
-	child *Child // under its supervisor, nil if none told
-	began int64  // node clock at the start
+	child *procinfo.Child // under its supervisor, nil if none told
+	began int64           // node clock at the start
 
 	service float64 // how long a call that tells the load takes on average, ns; 0 before the first, see told
 }
@@ -471,7 +473,7 @@ func sendExit(ctx context.Context, co *sched.Coro, to PID, reason error) error {
 		if pid.IsZero() {
 			pid = PID{Node: n.name, ID: 1, Creation: n.creation}
 		}
-		return n.sendTerm(ctx, from, &Signal{Op: OpExit2, From: pid, To: to, Reason: reason})
+		return n.sendTerm(ctx, from, &transport.Signal{Op: transport.OpExit2, From: pid, To: to, Reason: reason})
 	}
 	if p := n.procs.get(to); p != nil {
 		p.receiveExitOn(co, pid, reason, exitSignal)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -71,7 +72,7 @@ func (r *resident) run(ctx, owner context.Context, pid PID) {
 			delay = firstRestartDelay
 		}
 		for started := false; !started; {
-			if !sleepUnlessDone(ctx, delay) {
+			if !backoff.Sleep(ctx, delay) {
 				return
 			}
 			delay = min(2*delay, lastRestartDelay)
@@ -97,22 +98,11 @@ func (r *resident) awaitExit(ctx context.Context, pid PID) error {
 		return nil
 	}
 	for !p.dead.Load() { // its context is canceled before it terminates
-		if !sleepUnlessDone(ctx, firstRestartDelay) {
+		if !backoff.Sleep(ctx, firstRestartDelay) {
 			return nil
 		}
 	}
 	return p.exitReason()
-}
-
-// sleepUnlessDone reports whether ctx is still live after d.
-func sleepUnlessDone(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // residentTable has the residents of a node.

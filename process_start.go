@@ -10,7 +10,9 @@ import (
 
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Spawner starts processes: a *Node, or a *Self whose process becomes the parent.
@@ -36,11 +38,10 @@ type spawnConfig struct {
 	parent    PID         // on another node, or an outside goroutine of this one
 	ready     func(*Self) // called once, when it may be sent to and has handled nothing yet
 	early     bool        // ready is called before the constructor
-	confirm   func(*Self) error
 	gate      gate
 	onUse     func()
-	leave     func([]Leftover)
-	child     *Child
+	leave     func([]turn.Leftover)
+	child     *procinfo.Child
 }
 
 type spawnOption func(*spawnConfig)
@@ -170,9 +171,6 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 		return &OpError{Op: "spawn", To: parent.pid.String(), What: p.kind.name, Err: ErrKilled}
 	}
 	p.trap, p.labelled = c.trap, c.name != ""
-	if c.confirm != nil {
-		p.hooks, p.related().confirm = hookConfirm, c.confirm
-	}
 	if c.gate != nil && p.plain == nil {
 		p.hooks |= hookGate
 	}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 const (
@@ -26,7 +28,7 @@ type processTable struct {
 	used   uint32   // places handed out, ever
 	free   []uint32 // a ring would do; freed places in the order of their freeing
 	live   int
-	past   Totals // of those that have ended
+	past   procinfo.Totals // of those that have ended
 	closed bool
 }
 
@@ -100,7 +102,7 @@ func (t *processTable) remove(p *Self, did counters, reason error) {
 	if s.p.CompareAndSwap(p, nil) {
 		t.free = append(t.free, i)
 		t.live--
-		t.past.addEnd(did, reason)
+		addEnd(&t.past, did, reason)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -29,7 +30,7 @@ type remoteTable struct {
 
 // remoteNode is one live link, with all that has to end when it breaks.
 type remoteNode struct {
-	Peer
+	transport.Peer
 	n        *Node
 	name     Atom         // of the Peer
 	outsider PID          // of n
@@ -84,7 +85,7 @@ func (t *remoteTable) get(node Atom) *remoteNode {
 }
 
 // of finds a link by its transport's side.
-func (t *remoteTable) of(peer Peer) *remoteNode {
+func (t *remoteTable) of(peer transport.Peer) *remoteNode {
 	if l := t.get(peer.Node()); l != nil && l.Peer == peer {
 		return l
 	}
@@ -94,7 +95,7 @@ func (t *remoteTable) of(peer Peer) *remoteNode {
 // lost reports whether the link is gone. It takes no lock.
 func (l *remoteNode) lost() bool { return l.n.remotes.get(l.Node()) != l }
 
-func (t *remoteTable) up(n *Node, peer Peer) {
+func (t *remoteTable) up(n *Node, peer transport.Peer) {
 	l := &remoteNode{Peer: peer, n: n, links: map[linkEnds]struct{}{}, monitors: map[Reference]*Self{},
 		watched: map[Reference]*Self{}, calls: map[Reference]*pendingReply{}, spawns: map[Reference]*spawning{},
 		full: map[PID]time.Time{}, told: map[PID]time.Time{}}
@@ -132,7 +133,7 @@ func (t *remoteTable) changeLocked(f func(map[Atom]*remoteNode)) {
 }
 
 // down ends all that went across a link, each thing once.
-func (t *remoteTable) down(n *Node, peer Peer) {
+func (t *remoteTable) down(n *Node, peer transport.Peer) {
 	l := t.of(peer)
 	if l == nil {
 		return
@@ -265,15 +266,15 @@ func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64)
 
 // send puts a message onto the link, and waits for room if there is none, as link does for a connection. With
 // timed, a call carries its deadline.
-func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64, timed bool) error {
+func (l *remoteNode) send(ctx context.Context, from caller, s *transport.Signal, until int64, timed bool) error {
 	return l.sendSized(ctx, from, s, until, timed, 0)
 }
 
 // sendSized is send under flow control. size is the result of flowSize.
-func (l *remoteNode) sendSized(ctx context.Context, from caller, s *Signal, until int64, timed bool, size int64) error {
+func (l *remoteNode) sendSized(ctx context.Context, from caller, s *transport.Signal, until int64, timed bool, size int64) error {
 	s.MayWait = from.is(ctx) || !noWait(ctx)
 	for {
-		if timed && s.Body.Kind == BodyCall && until != 0 && l.banyan.Load() {
+		if timed && s.Body.Kind == transport.BodyCall && until != 0 && l.banyan.Load() {
 			s.Body.Timeout = l.n.timeLeft(until)
 		}
 		err := l.tryFlow(s, size)
@@ -323,7 +324,7 @@ func (l *remoteNode) awaitRoom(ctx context.Context, from caller, until int64, in
 }
 
 // trySend keeps messages behind signals that wait in the backlog.
-func (l *remoteNode) trySend(s *Signal) error {
+func (l *remoteNode) trySend(s *transport.Signal) error {
 	if l.waiting.Load() {
 		return ErrLinkFull
 	}
@@ -331,12 +332,12 @@ func (l *remoteNode) trySend(s *Signal) error {
 }
 
 // sendTerm sends a message or exit signal to another node, connecting if need be.
-func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
+func (n *Node) sendTerm(ctx context.Context, from caller, s *transport.Signal) error {
 	return n.sendTyped(ctx, from, s, nil)
 }
 
 // sendTyped implements sendTerm. cast describes the value if that is a cast, and is otherwise nil.
-func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, cast *record) error {
+func (n *Node) sendTyped(ctx context.Context, from caller, s *transport.Signal, cast *record) error {
 	if from.self != nil {
 		if from.self.dead.Load() {
 			return ErrKilled
@@ -349,7 +350,7 @@ func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, cast *reco
 		s.From = n.senderPID(ctx)
 	}
 	l, err := n.link(ctx, from, s.To.Node, 0)
-	if err == nil && !l.greeting.known.Load() && s.Op <= OpSendAlias {
+	if err == nil && !l.greeting.known.Load() && s.Op <= transport.OpSendAlias {
 		err = l.awaitHints(ctx, from, s.Body.Value, s.Body.Typed, 0)
 	}
 	if err == nil && s.Body.Carried != "" {
@@ -371,11 +372,11 @@ func (n *Node) sendTyped(ctx context.Context, from caller, s *Signal, cast *reco
 }
 
 // sendValue sends a message of any type to another node, connecting if need be.
-func (n *Node) sendValue(ctx context.Context, from caller, op Op, to PID, name Atom, m any) error {
-	s := signals.Get().(*Signal)
+func (n *Node) sendValue(ctx context.Context, from caller, op transport.Op, to PID, name Atom, m any) error {
+	s := signals.Get().(*transport.Signal)
 	s.Op, s.To, s.Name, s.Body.Value = op, to, name, m
 	err := n.sendTerm(ctx, from, s)
-	*s = Signal{}
+	*s = transport.Signal{}
 	signals.Put(s)
 	return err
 }
@@ -392,20 +393,20 @@ func castRemote(ctx context.Context, h *handle, rec *record, m any, carried carr
 		return notRegistered("RegisterCast", rec)
 	}
 	from := callerOf(ctx)
-	s := signals.Get().(*Signal)
-	s.Op, s.To, s.Name = OpSend, h.pid, h.atom()
-	s.Body.Kind, s.Body.Value, s.Body.Typed, s.Body.Carried = BodyCast, m, true, string(carried)
+	s := signals.Get().(*transport.Signal)
+	s.Op, s.To, s.Name = transport.OpSend, h.pid, h.atom()
+	s.Body.Kind, s.Body.Value, s.Body.Typed, s.Body.Carried = transport.BodyCast, m, true, string(carried)
 	if h.name != nil {
-		s.Op = OpSendName
+		s.Op = transport.OpSendName
 	}
 	err := h.node.sendTyped(ctx, from, s, rec)
-	*s = Signal{}
+	*s = transport.Signal{}
 	signals.Put(s)
 	return err
 }
 
 // signals holds signals to use again: a transport keeps none, and they are large.
-var signals = sync.Pool{New: func() any { return new(Signal) }}
+var signals = sync.Pool{New: func() any { return new(transport.Signal) }}
 
 func notRegistered(fn string, rec *record) error {
 	return fmt.Errorf("%w: call banyan.%s[%s](%q) at start-up, on all nodes", ErrNotRegistered, fn, rec.name,
@@ -484,20 +485,20 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 		from.self.sent++
 	}
 	if pr.watch.pid.Node != "" {
-		l.control(&Signal{Op: OpMonitor, From: pid, To: h.pid, Name: h.atom(), Ref: ref})
+		l.control(&transport.Signal{Op: transport.OpMonitor, From: pid, To: h.pid, Name: h.atom(), Ref: ref})
 	}
-	s := signals.Get().(*Signal)
-	s.Op, s.From, s.To, s.Name = OpSend, pid, h.pid, h.atom()
-	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.banyan.Load(), Stamp: c.stamp,
+	s := signals.Get().(*transport.Signal)
+	s.Op, s.From, s.To, s.Name = transport.OpSend, pid, h.pid, h.atom()
+	s.Body = transport.Body{Kind: transport.BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.banyan.Load(), Stamp: c.stamp,
 		Carried: string(carried)}
 	if system {
-		s.Body.Kind = BodySystem
+		s.Body.Kind = transport.BodySystem
 	}
 	if h.name != nil {
-		s.Op = OpSendName
+		s.Op = transport.OpSendName
 	}
 	err = l.send(ctx, from, s, until, pr.watch.name == "" || system) // see holdCall
-	*s = Signal{}
+	*s = transport.Signal{}
 	signals.Put(s)
 	if err != nil {
 		l.n.remotes.takeRef(ref)
@@ -519,14 +520,14 @@ func (l *remoteNode) expect(ref Reference, pr *pendingReply) error {
 }
 
 // pendingReply finds the call that waits for a reply.
-func (t *remoteTable) pendingReply(ref Reference) (ReplyType, bool) {
+func (t *remoteTable) pendingReply(ref Reference) (transport.ReplyType, bool) {
 	v, ok := t.calls.Load(ref)
 	if !ok {
-		return ReplyType{}, false
+		return transport.ReplyType{}, false
 	}
 	pr := v.(*pendingReply)
-	return ReplyType{Type: pr.rec.reply.typ, Raw: pr.rec == callRecord[Foreign, any, Ask[any]](),
-		Term: pr.rec == systemRecord(), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
+	return transport.ReplyType{Type: pr.rec.reply.typ, Raw: pr.rec == callRecord[Foreign, any, Ask[any]](),
+		Term: pr.rec == systemRecord(), Tag: ref}, true
 }
 
 // takeRef removes a call from the tables; only one gets it.
@@ -541,7 +542,7 @@ func (t *remoteTable) takeRef(ref Reference) *pendingReply {
 	delete(l.calls, ref)
 	l.mu.Unlock()
 	if pr.watch.pid.Node != "" {
-		l.control(&Signal{Op: OpDemonitor, From: l.n.outsider(), To: pr.watch.pid, Name: pr.watch.name, Ref: ref})
+		l.control(&transport.Signal{Op: transport.OpDemonitor, From: l.n.outsider(), To: pr.watch.pid, Name: pr.watch.name, Ref: ref})
 	}
 	return pr
 }
@@ -585,10 +586,10 @@ func (rc *remoteCaller) answer(c *call, gen uint32, r any, err error, load Load)
 func bareTerm(v any) *Tell { return &Tell{v} } //lint:any a term
 
 // replySignal is a reply: to the alias if the tag is one of ours or [alias|Ref], else to the caller's pid.
-func replySignal(to PID, tag Reference, term any, value any, err error) *Signal {
-	s := &Signal{Op: OpSend, To: to, Body: Body{Kind: BodyReply, Value: value, Typed: value != nil && err == nil, Tag: tag, TagTerm: term, Err: err}}
+func replySignal(to PID, tag Reference, term any, value any, err error) *transport.Signal {
+	s := &transport.Signal{Op: transport.OpSend, To: to, Body: transport.Body{Kind: transport.BodyReply, Value: value, Typed: value != nil && err == nil, Tag: tag, TagTerm: term, Err: err}}
 	if !tag.IsZero() && term == nil {
-		s.Op, s.Ref = OpSendAlias, tag
+		s.Op, s.Ref = transport.OpSendAlias, tag
 	}
 	return s
 }
@@ -634,21 +635,23 @@ func (l *remoteNode) isFull(pid PID) bool {
 }
 
 // Nodes lists the nodes that this one has a link to, hidden ones too.
-func (n *Node) Nodes() []Atom { return n.remotes.list(func(Peer) bool { return true }) }
+func (n *Node) Nodes() []Atom { return n.remotes.list(func(transport.Peer) bool { return true }) }
 
 // VisibleNodes lists the nodes that this one has a link to which is not hidden, see Peer.Hidden.
-func (n *Node) VisibleNodes() []Atom { return n.remotes.list(func(p Peer) bool { return !p.Hidden() }) }
+func (n *Node) VisibleNodes() []Atom {
+	return n.remotes.list(func(p transport.Peer) bool { return !p.Hidden() })
+}
 
 // BanyanNodes lists the nodes that this one has a link to which have said that they are Banyan too. They do so a moment after
 // the link is up.
 func (n *Node) BanyanNodes() []Atom {
-	return n.remotes.list(func(p Peer) bool {
+	return n.remotes.list(func(p transport.Peer) bool {
 		l := n.remotes.of(p)
 		return l != nil && l.banyan.Load()
 	})
 }
 
-func (t *remoteTable) list(want func(Peer) bool) []Atom {
+func (t *remoteTable) list(want func(transport.Peer) bool) []Atom {
 	var list []Atom
 	if m := t.nodes.Load(); m != nil {
 		for name, l := range *m {

@@ -2,6 +2,8 @@
 
 package banyan
 
+import "github.com/banyan-go/banyan/internal/transport"
+
 // arrivalHandler handles casts from other nodes to one server on the goroutine that has read them.
 type arrivalHandler struct {
 	to   *Self
@@ -20,7 +22,7 @@ func (internals) OnArrival(p *Self, take func(message any) bool) (remove func())
 }
 
 // takenOnArrival reports whether a message for q has been handled.
-func (n *Node) takenOnArrival(q *Self, b *Body) bool {
+func (n *Node) takenOnArrival(q *Self, b *transport.Body) bool {
 	a := n.onArrival.Load()
-	return a != nil && a.to == q && b.Kind == BodyCast && b.Type != nil && a.take(b.Value)
+	return a != nil && a.to == q && b.Kind == transport.BodyCast && b.Type != nil && a.take(b.Value)
 }

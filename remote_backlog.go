@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // backlog is what found a link full and can neither wait at its sender nor be refused: replies, mostly. It goes first
@@ -17,14 +18,14 @@ import (
 type backlog struct {
 	list    []*waitingSignal
 	dropped int                          // of list, since those that were dropped were last taken out
-	size    int                          // bytes of all in list
+	size    int                          // signalBytes of all in list
 	replies map[Reference]*waitingSignal // those in list, by call
 	gaveUp  map[Reference]struct{}       // calls whose callers have said so before there was a reply
 }
 
 // waitingSignal is one of a backlog; the zero one was dropped, and is passed over.
 type waitingSignal struct {
-	Signal
+	transport.Signal
 	size int
 }
 
@@ -46,36 +47,36 @@ var errBacklogFull = fmt.Errorf("more than %d MiB of replies are queued on the c
 // control sends a signal that must not wait: what does not fit goes first when there is room. Of replies beyond the
 // backlog's bound the caller gets an error; what else there is must not get lost, and the link ends if it cannot be
 // kept.
-func (l *remoteNode) control(s *Signal) {
+func (l *remoteNode) control(s *transport.Signal) {
 	if !l.waiting.Load() { // without the lock: what users wrote encodes their values
 		s = l.post(s)
 		if s == nil {
 			return
 		}
 	}
-	size := s.bytes() // without the lock too: it asks errors for their texts
+	size := sizeOfSignal(s) // without the lock too: it asks errors for their texts
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keep(s, size)
 }
 
 // controlLocked is control for who holds l.mu. The signal must hold nothing that users wrote.
-func (l *remoteNode) controlLocked(s *Signal) {
+func (l *remoteNode) controlLocked(s *transport.Signal) {
 	if !l.gone && len(l.backlog.list) == 0 {
 		s = l.post(s)
 		if s == nil {
 			return
 		}
 	}
-	l.keep(s, s.bytes())
+	l.keep(s, sizeOfSignal(s))
 }
 
 // post gives a signal to the transport, or what must go in its place. What comes back found the link full.
-func (l *remoteNode) post(s *Signal) (left *Signal) {
+func (l *remoteNode) post(s *transport.Signal) (left *transport.Signal) {
 	err := l.Peer.Send(s)
 	if err != nil && err != ErrLinkFull && err != ErrNoConnection {
 		logqueue.Of(l.n).Error("signal cannot be sent", "to", string(l.Node()), "op", s.Op, "error", guard.ErrorText(err))
-		s = s.unsendable(err)
+		s = inPlaceOfUnsendable(s, err)
 		if s == nil {
 			return nil
 		}
@@ -87,16 +88,16 @@ func (l *remoteNode) post(s *Signal) (left *Signal) {
 	return nil
 }
 
-// unsendable is what goes in place of a signal that is too large, or cannot be encoded: whoever waits for it must hear
-// something. nil if nobody does.
-func (s *Signal) unsendable(err error) *Signal {
+// inPlaceOfUnsendable is what goes in place of a signal that is too large, or cannot be encoded: whoever waits for it
+// must hear something. nil if nobody does.
+func inPlaceOfUnsendable(s *transport.Signal, err error) *transport.Signal {
 	instead := *s
 	switch text := guard.ErrorText(err); {
-	case s.Op == OpExit || s.Op == OpExit2 || s.Op == OpDown:
+	case s.Op == transport.OpExit || s.Op == transport.OpExit2 || s.Op == transport.OpDown:
 		instead.Reason = &RemoteError{Text: "the message cannot be sent: " + text}
-	case s.Op == OpSpawnReply && s.Reason != nil:
+	case s.Op == transport.OpSpawnReply && s.Reason != nil:
 		instead.Reason = nil // Err remains
-	case s.Body.Kind == BodyReply:
+	case s.Body.Kind == transport.BodyReply:
 		instead.Body.Value, instead.Body.Typed, instead.Body.Err = nil, false, fmt.Errorf("%w: %s", ErrReplyLost, text)
 	default:
 		return nil
@@ -105,9 +106,9 @@ func (s *Signal) unsendable(err error) *Signal {
 }
 
 // keep puts a signal into the backlog, and has that sent when there is room. With mu held.
-func (l *remoteNode) keep(s *Signal, size int) {
+func (l *remoteNode) keep(s *transport.Signal, size int) {
 	b := &l.backlog
-	switch reply := s.Body.Kind == BodyReply; {
+	switch reply := s.Body.Kind == transport.BodyReply; {
 	case l.gone:
 		return
 	case reply && (b.unwanted(s) || b.size >= backlogLost):
@@ -115,8 +116,8 @@ func (l *remoteNode) keep(s *Signal, size int) {
 		return
 	case reply && s.Body.Err == nil && b.size >= backlogFull:
 		l.n.late.Add(1)
-		s = s.unsendable(errBacklogFull) // the caller must not wait for nothing
-		size = s.bytes()
+		s = inPlaceOfUnsendable(s, errBacklogFull) // the caller must not wait for nothing
+		size = sizeOfSignal(s)
 	case b.size >= backlogLost:
 		l.Peer.Disconnect(ErrLinkFull)
 		return
@@ -132,7 +133,7 @@ func (l *remoteNode) keep(s *Signal, size int) {
 }
 
 // unwanted reports whether the caller has given up on the call that s answers.
-func (b *backlog) unwanted(s *Signal) bool {
+func (b *backlog) unwanted(s *transport.Signal) bool {
 	_, ok := b.gaveUp[s.Body.Tag]
 	delete(b.gaveUp, s.Body.Tag)
 	return ok
@@ -141,7 +142,7 @@ func (b *backlog) unwanted(s *Signal) bool {
 // count lets a signal in list be found and measured; uncount makes it the caller's alone.
 func (b *backlog) count(w *waitingSignal) {
 	b.size += w.size
-	if w.Body.Kind == BodyReply {
+	if w.Body.Kind == transport.BodyReply {
 		if b.replies == nil {
 			b.replies = map[Reference]*waitingSignal{}
 		}
@@ -151,13 +152,13 @@ func (b *backlog) count(w *waitingSignal) {
 
 func (b *backlog) uncount(w *waitingSignal) {
 	b.size -= w.size
-	if w.Body.Kind == BodyReply {
+	if w.Body.Kind == transport.BodyReply {
 		delete(b.replies, w.Body.Tag)
 	}
 }
 
-// bytes is about what a signal takes while it waits.
-func (s *Signal) bytes() int {
+// sizeOfSignal is about what a signal takes while it waits.
+func sizeOfSignal(s *transport.Signal) int {
 	n := signalBytes
 	if s.Body.Value != nil {
 		n += anyPayload().plan.Size(unsafe.Pointer(&s.Body.Value))
@@ -190,7 +191,7 @@ func (l *remoteNode) drain() {
 				return
 			}
 			if left != nil {
-				w.Signal, w.size = *left, left.bytes()
+				w.Signal, w.size = *left, sizeOfSignal(left)
 				b.count(w)
 				l.OnRoom(func() { l.n.goroutines.start(l.drain) })
 				return

@@ -5,6 +5,8 @@ package banyan
 import (
 	"errors"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // curious is an error whose text takes what the one who asks for it may hold.
@@ -24,7 +26,7 @@ func TestRepliesAreMeasuredAndEncodedWithoutLock(t *testing.T) {
 			}
 			l.mu.Unlock()
 		}
-		p.full, p.asked = true, func(*Signal) { look() }
+		p.full, p.asked = true, func(*transport.Signal) { look() }
 		for i := range 3 {
 			l.control(replySignal(from, callOf(i), nil, nil, curious{look}))
 		}
@@ -42,12 +44,12 @@ func TestLinkThatGoesWhileItsBacklogIsSent(t *testing.T) {
 		for i := range 3 {
 			l.control(replySignal(from, callOf(i), nil, nil, nil))
 		}
-		p.asked = func(*Signal) {
+		p.asked = func(*transport.Signal) {
 			p.asked = nil
 			n.remotes.down(n, p)
 		}
 		p.open()
-		if err := l.trySend(&Signal{Op: OpSend, To: from}); errors.Is(err, ErrLinkFull) {
+		if err := l.trySend(&transport.Signal{Op: transport.OpSend, To: from}); errors.Is(err, ErrLinkFull) {
 			t.Error("a link that is gone is full for ever")
 		}
 	})
@@ -57,7 +59,7 @@ func TestLinkThatGoesWhileItsBacklogIsSent(t *testing.T) {
 func TestSignalsThatWaitedAreSentAtOnce(t *testing.T) {
 	linked(t, func(t *testing.T, n *Node, p *narrow, l *remoteNode) {
 		p.full = true
-		l.control(&Signal{Op: OpDown, To: PID{Node: "far@h", ID: 9, Creation: 1}, Reason: ErrNormal, Soon: true})
+		l.control(&transport.Signal{Op: transport.OpDown, To: PID{Node: "far@h", ID: 9, Creation: 1}, Reason: ErrNormal, Soon: true})
 		if sent := p.open(); len(sent) != 1 || sent[0].Soon {
 			t.Errorf("%+v", sent)
 		}

@@ -11,25 +11,27 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // narrow is a peer that takes nothing while it is full.
 type narrow struct {
 	mu    sync.Mutex
 	full  bool
-	sent  []Signal
+	sent  []transport.Signal
 	wakes []func()
 	waits int // how often somebody asked for room
 	gone  bool
 	ended error
-	asked func(*Signal) // is called for each signal, taken or not
+	asked func(*transport.Signal) // is called for each signal, taken or not
 }
 
 func (*narrow) Node() Atom       { return "far@h" }
 func (*narrow) Creation() uint32 { return 1 }
 func (*narrow) Hidden() bool     { return false }
 
-func (p *narrow) Send(s *Signal) error {
+func (p *narrow) Send(s *transport.Signal) error {
 	if p.asked != nil {
 		p.asked(s)
 	}
@@ -63,7 +65,7 @@ func (p *narrow) OnRoom(wake func()) {
 func (p *narrow) Disconnect(reason error) { p.ended = reason }
 
 // open makes room, and gives what was sent since.
-func (p *narrow) open() []Signal {
+func (p *narrow) open() []transport.Signal {
 	p.mu.Lock()
 	p.full, p.sent = false, nil
 	wakes := p.wakes
@@ -128,13 +130,13 @@ func TestBacklogIsBounded(t *testing.T) {
 		if late := n.Stats().Late; late != uint64(1000-kept) || refused != 1000-kept {
 			t.Errorf("%d replies dropped, %d kept, %d refused", late, kept, refused)
 		}
-		l.control(&Signal{Op: OpExit, From: n.outsider(), To: from, Reason: ErrKilled}) // must not get lost
+		l.control(&transport.Signal{Op: transport.OpExit, From: n.outsider(), To: from, Reason: ErrKilled}) // must not get lost
 		server, err := Spawn(n, func(context.Context, *Self) (*boundServer, error) { return &boundServer{}, nil })
 		if err != nil {
 			t.Fatal(err)
 		}
-		body := Body{Kind: BodyCall, Value: "x", Tag: callOf(5000), From: from}
-		n.deliverBody(l, &Signal{Op: OpSend, From: from, To: server.PID(), Body: body}, nil, nil)
+		body := transport.Body{Kind: transport.BodyCall, Value: "x", Tag: callOf(5000), From: from}
+		n.deliverBody(l, &transport.Signal{Op: transport.OpSend, From: from, To: server.PID(), Body: body}, nil, nil)
 
 		// Callers give up: what they have asked for goes, what is not there yet does not come.
 		for i := range kept / 2 {
@@ -154,7 +156,7 @@ func TestBacklogIsBounded(t *testing.T) {
 				t.Fatalf("%d: %v", i, s.Body.Tag)
 			}
 		}
-		if s := sent[len(sent)-2]; s.Op != OpExit {
+		if s := sent[len(sent)-2]; s.Op != transport.OpExit {
 			t.Errorf("%+v", s)
 		}
 		if err := sent[len(sent)-1].Body.Err; !errors.Is(err, ErrNodeBusy) || !errors.Is(err, ErrNotDelivered) {
@@ -165,7 +167,7 @@ func TestBacklogIsBounded(t *testing.T) {
 		}
 		p.full = true
 		for i := 0; p.ended == nil && i < 1000; i++ {
-			l.control(&Signal{Op: OpExit, From: n.outsider(), To: from, Reason: &RemoteError{Text: string(large)}})
+			l.control(&transport.Signal{Op: transport.OpExit, From: n.outsider(), To: from, Reason: &RemoteError{Text: string(large)}})
 		}
 		if p.ended == nil || l.backlog.size > backlogLost+2<<20 {
 			t.Errorf("%d bytes of what must not get lost wait, ended: %v", l.backlog.size, p.ended)
@@ -255,7 +257,7 @@ func TestSendersSleepBehindTheBacklog(t *testing.T) {
 		for _, lost := range []bool{false, true} {
 			linked(t, func(t *testing.T, n *Node, p *narrow, l *remoteNode) {
 				p.full = true
-				l.control(&Signal{Op: OpExit, From: n.outsider(), To: to, Reason: ErrKilled})
+				l.control(&transport.Signal{Op: transport.OpExit, From: n.outsider(), To: to, Reason: ErrKilled})
 				p.mu.Lock()
 				p.full, p.sent = false, nil // there is room, but who sends the backlog has not got that far
 				p.mu.Unlock()
@@ -275,7 +277,7 @@ func TestSendersSleepBehindTheBacklog(t *testing.T) {
 					}
 					return
 				}
-				if got := p.open(); len(got) != 2 || got[0].Op != OpExit || got[1].Op != OpSend {
+				if got := p.open(); len(got) != 2 || got[0].Op != transport.OpExit || got[1].Op != transport.OpSend {
 					t.Errorf("%s: sent %+v", way.name, got)
 				}
 				n.remotes.down(n, p)

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Calls that come to a plain process count in its mailbox with what is in them, and who is refused hears of it.
@@ -32,12 +34,12 @@ func TestRequestsAreBoundedInBytes(t *testing.T) {
 		p.sent = nil
 		const all = 40
 		for i := range all {
-			body := Body{Kind: BodyCall, Value: make([]byte, 100<<10), Tag: callOf(i), From: from}
-			n.deliverBody(l, &Signal{Op: OpSend, From: from, To: pid, Body: body}, nil, nil)
+			body := transport.Body{Kind: transport.BodyCall, Value: make([]byte, 100<<10), Tag: callOf(i), From: from}
+			n.deliverBody(l, &transport.Signal{Op: transport.OpSend, From: from, To: pid, Body: body}, nil, nil)
 		}
 		refused := 0
 		for _, s := range p.sent {
-			if s.Body.Kind == BodyReply {
+			if s.Body.Kind == transport.BodyReply {
 				if !errors.Is(s.Body.Err, ErrMailboxFull) || !errors.Is(s.Body.Err, ErrNotDelivered) {
 					t.Error(s.Body.Err)
 				}
@@ -73,11 +75,11 @@ func TestNameThatChangesHandsWhileAMessageIsDecoded(t *testing.T) {
 		call, cast := callRecord[*boundServer, int, boundQuery](), castRecord[*boundServer, boundNote]()
 		for i, name := range []Atom{"desk", "hall"} {
 			p.sent = nil
-			for _, b := range []Body{
-				{Kind: BodyCast, Type: &cast.asType, Value: &boundNote{}},
-				{Kind: BodyCall, Type: &call.asType, Value: &boundQuery{}, Tag: callOf(i), From: from},
+			for _, b := range []transport.Body{
+				{Kind: transport.BodyCast, Type: &cast.asType, Value: &boundNote{}},
+				{Kind: transport.BodyCall, Type: &call.asType, Value: &boundQuery{}, Tag: callOf(i), From: from},
 			} {
-				n.deliverBody(l, &Signal{Op: OpSendName, From: from, To: PID{Node: n.name}, Name: name, Body: b}, nil, nil)
+				n.deliverBody(l, &transport.Signal{Op: transport.OpSendName, From: from, To: PID{Node: n.name}, Name: name, Body: b}, nil, nil)
 			}
 			synctest.Wait()
 			if len(p.sent) != 1 || !errors.Is(p.sent[0].Body.Err, ErrNotUnderstood) {
@@ -112,17 +114,17 @@ func TestNameThatAppearsWhileAMessageIsDecoded(t *testing.T) {
 		}
 		l.banyan.Store(true)
 		for i, name := range []Atom{"desk", "hall"} {
-			for _, b := range []Body{
-				{Kind: BodyCast, Nobody: true, Value: Atom("note")},
-				{Kind: BodyCall, Nobody: true, Value: Atom("query"), Tag: callOf(i), From: from},
+			for _, b := range []transport.Body{
+				{Kind: transport.BodyCast, Nobody: true, Value: Atom("note")},
+				{Kind: transport.BodyCall, Nobody: true, Value: Atom("query"), Tag: callOf(i), From: from},
 			} {
-				n.deliverBody(l, &Signal{Op: OpSendName, From: from, To: PID{Node: n.name}, Name: name, Body: b}, nil, nil)
+				n.deliverBody(l, &transport.Signal{Op: transport.OpSendName, From: from, To: PID{Node: n.name}, Name: name, Body: b}, nil, nil)
 			}
 		}
 		synctest.Wait()
 		var answers []error
 		for _, s := range p.sent {
-			if s.Body.Kind == BodyReply {
+			if s.Body.Kind == transport.BodyReply {
 				answers = append(answers, s.Body.Err)
 			}
 		}
@@ -146,7 +148,7 @@ func (boundNote) Cast(*boundServer, *Self) error { return nil }
 func TestMonitorOfAnImpossibleName(t *testing.T) {
 	linked(t, func(t *testing.T, n *Node, p *narrow, l *remoteNode) {
 		long := Atom(make([]byte, 300))
-		p.asked = func(s *Signal) {
+		p.asked = func(s *transport.Signal) {
 			if s.Name == long {
 				t.Error("a name is sent that is no atom")
 			}

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -18,8 +19,8 @@ func (n *Node) onDormant(w turn.Waker) (remove func()) {
 }
 
 // dormant returns the waker and the type of state if a signal is for such a server. q is its addressee, or nil.
-func (n *Node) dormant(s *Signal, q *Self) (turn.Waker, reflect.Type) {
-	if s.Name == "" || s.Body.Kind != BodyCall || q != nil && q.starting.Load() == nil {
+func (n *Node) dormant(s *transport.Signal, q *Self) (turn.Waker, reflect.Type) {
+	if s.Name == "" || s.Body.Kind != transport.BodyCall || q != nil && q.starting.Load() == nil {
 		return nil, nil
 	}
 	w := n.waker.Load()
@@ -32,26 +33,26 @@ func (n *Node) dormant(s *Signal, q *Self) (turn.Waker, reflect.Type) {
 // heldCall implements turn.HeldCall.
 type heldCall struct {
 	l     *remoteNode
-	s     Signal
+	s     transport.Signal
 	until int64 // on the node's clock
 	over  atomic.Bool
 }
 
 // holdCall reports whether a waker has taken a call. It takes none without a timeout: that caller may have a monitor
 // on the name, from which it has learned that the call was not delivered.
-func (n *Node) holdCall(l *remoteNode, s *Signal, q *Self) bool {
+func (n *Node) holdCall(l *remoteNode, s *transport.Signal, q *Self) bool {
 	if s.Body.Type == nil || s.Body.Timeout <= 0 {
 		return false
 	}
 	w, state := n.dormant(s, q)
-	if !s.Body.Type.r.isFor(state) {
+	if !recordOf(s.Body.Type).isFor(state) {
 		return false
 	}
 	w.Wake(s.Name, &heldCall{l: l, s: *s, until: n.in(s.Body.Timeout)})
 	return true
 }
 
-func (c *heldCall) Query() turn.Query { return c.s.Body.Type.r.query(c.s.Body.Stamp) }
+func (c *heldCall) Query() turn.Query { return recordOf(c.s.Body.Type).query(c.s.Body.Stamp) }
 
 func (r *record) query(stamp string) turn.Query {
 	return turn.Query{Type: r.name, MayBeReadOnly: r.mayBeReadOnly, Stamp: stamp}

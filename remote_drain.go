@@ -50,7 +50,7 @@ func (n *Node) Draining(node Atom) bool {
 }
 
 // NodesVersion changes whenever Nodes, BanyanNodes or Draining may have another answer than before.
-func (n *Node) NodesVersion() uint64 { return n.remotes.version.Load() }
+func (internals) NodesVersion(n *Node) uint64 { return n.remotes.version.Load() }
 
 // sayDraining is called with the drainState's mu held.
 func (l *remoteNode) sayDraining(on bool) {

@@ -2,6 +2,8 @@
 
 package banyan
 
+import "github.com/banyan-go/banyan/internal/transport"
+
 // Flow control keeps a cast or plain message from another Banyan node from being dropped at a full mailbox.
 //
 //  1. The receiving node queues the message beyond the limit, and sends a capacityNotice for its address.
@@ -24,11 +26,11 @@ type address struct {
 	Alias Reference `etf:",omitempty"`
 }
 
-func addressOf(s *Signal) address {
+func addressOf(s *transport.Signal) address {
 	switch s.Op {
-	case OpSendName:
+	case transport.OpSendName:
 		return address{Name: s.Name}
-	case OpSendAlias:
+	case transport.OpSendAlias:
 		return address{Alias: s.Ref}
 	}
 	return address{PID: s.To}
@@ -54,11 +56,11 @@ func (a address) String() string {
 }
 
 // isOf is a == addressOf(s), without the copy.
-func (a *address) isOf(s *Signal) bool {
+func (a *address) isOf(s *transport.Signal) bool {
 	switch s.Op {
-	case OpSendName:
+	case transport.OpSendName:
 		return a.Name == s.Name
-	case OpSendAlias:
+	case transport.OpSendAlias:
 		return a.Alias == s.Ref
 	}
 	return a.PID == s.To
@@ -99,7 +101,7 @@ func (flowAck) Cast(*kernel, *Self) error { return nil }
 
 // handleFlow handles a message of flow control on the connection's reader. It reports false for any other message. t
 // may be nil.
-func (l *remoteNode) handleFlow(b *Body, t *Turns) bool {
+func (l *remoteNode) handleFlow(b *transport.Body, t *readerTurns) bool {
 	switch m := b.Value.(type) {
 	case *capacityNotice:
 		l.outflow.record(m)
@@ -119,7 +121,7 @@ func (l *remoteNode) handleFlow(b *Body, t *Turns) bool {
 
 // sendFlow sends a message of flow control. A connection keeps only the order of each sender, so all of them have one
 // sender, which is neither a process nor the outsider.
-func (l *remoteNode) sendFlow(s *Signal) {
+func (l *remoteNode) sendFlow(s *transport.Signal) {
 	s.From = PID{Node: l.n.name, Serial: 1, Creation: l.n.creation}
 	l.control(s)
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // flowMessages returns the messages of flow control that the peer has got.
@@ -25,8 +27,8 @@ func (p *narrow) flowMessages() (list []any) {
 	return list
 }
 
-func fromPeer(m any) *Signal {
-	return &Signal{Op: OpSendName, Name: kernelName, Body: Body{Kind: BodyCast, Value: m}}
+func fromPeer(m any) *transport.Signal {
+	return &transport.Signal{Op: transport.OpSendName, Name: kernelName, Body: transport.Body{Kind: transport.BodyCast, Value: m}}
 }
 
 // A sender that receives nothing from its peer stops at the window, and then waits as for a full connection.
@@ -172,8 +174,8 @@ func TestRepeatedCastCausesNoNotice(t *testing.T) {
 	overdrawn(t, func(t *testing.T, n *Node, p *narrow, c *collector, to PID) {
 		rec := castRecord[*collector, collectRepeated]()
 		for _, size := range []int{2 * freeBytes, 1} {
-			body := Body{Kind: BodyCast, Type: &rec.asType, Value: &collectRepeated{make([]byte, size)}}
-			(&Port{n}).Deliver(p, &Signal{Op: OpSend, To: to, Body: body})
+			body := transport.Body{Kind: transport.BodyCast, Type: &rec.asType, Value: &collectRepeated{make([]byte, size)}}
+			(&nodePort{n}).Deliver(p, &transport.Signal{Op: transport.OpSend, To: to, Body: body})
 		}
 		synctest.Wait()
 		if dropped := n.Stats().DroppedCasts; dropped != 1 || !slices.Equal(c.got, []int{1}) {
@@ -189,9 +191,9 @@ func TestRefusedCallCausesANoticeOnlyAtAFullMailbox(t *testing.T) {
 	overdrawn(t, func(t *testing.T, n *Node, p *narrow, _ *collector, to PID) {
 		expectRefusal := func(size int, want error) {
 			t.Helper()
-			body := Body{Kind: BodyCall, Type: &callRecord[*collector, int, collectedPadded]().asType,
+			body := transport.Body{Kind: transport.BodyCall, Type: &callRecord[*collector, int, collectedPadded]().asType,
 				Value: &collectedPadded{make([]byte, size)}, Tag: callOf(size), From: PID{Node: "far@h", ID: 9, Creation: 1}}
-			(&Port{n}).Deliver(p, &Signal{Op: OpSend, To: to, Body: body})
+			(&nodePort{n}).Deliver(p, &transport.Signal{Op: transport.OpSend, To: to, Body: body})
 			synctest.Wait()
 			if err := p.sent[len(p.sent)-1].Body.Err; !errors.Is(err, want) {
 				t.Fatalf("a call of %d bytes got %v, want %v", size, err, want)

@@ -6,6 +6,7 @@ import (
 	"reflect"
 
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // gathered are messages that a link has brought for one process, one after another, and that are not in its
@@ -33,7 +34,7 @@ const (
 )
 
 // gather takes a message for q. False: it is all that a read has brought, and goes into the mailbox at once.
-func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, s *Signal) bool {
+func (t *readerTurns) gather(l *remoteNode, q *Self, e *envelope, s *transport.Signal) bool {
 	g := t.gatherFor(l, q, s)
 	if t.last && len(g.list) == 0 {
 		g.to = nil
@@ -45,7 +46,7 @@ func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, s *Signal) bool {
 }
 
 // gatherFor makes q the process for which messages are gathered.
-func (t *Turns) gatherFor(l *remoteNode, q *Self, s *Signal) *gathered {
+func (t *readerTurns) gatherFor(l *remoteNode, q *Self, s *transport.Signal) *gathered {
 	g := &t.gathered
 	if g.to != q || !g.at.isOf(s) {
 		t.handOver(t.coro())
@@ -55,7 +56,7 @@ func (t *Turns) gatherFor(l *remoteNode, q *Self, s *Signal) *gathered {
 }
 
 // handOverMany looks now and then whether what is gathered should wait no longer. There were so many before.
-func (t *Turns) handOverMany(before int) {
+func (t *readerTurns) handOverMany(before int) {
 	g := &t.gathered
 	if n := len(g.list); n/gatherLook > before/gatherLook && (n >= gatherMost || g.rest > 0 || g.to.atWork()) {
 		t.handOver(t.coro())
@@ -72,10 +73,10 @@ func (p *Self) atWork() bool {
 // HandOver moves the messages that [Turns.Deliver] has buffered into their receivers' mailboxes. A connection's
 // reader calls it before a slow operation, so that the receivers need not wait for [Turns.Run]. Run, and the
 // delivery of any other signal, do this automatically.
-func (t *Turns) HandOver() { t.handOver(nil) }
+func (t *readerTurns) HandOver() { t.handOver(nil) }
 
 // handOver is HandOver by one who calls Run soon, if co is not nil.
-func (t *Turns) handOver(co *sched.Coro) {
+func (t *readerTurns) handOver(co *sched.Coro) {
 	g := &t.gathered
 	q := g.to
 	if q == nil {
@@ -97,17 +98,17 @@ func (g *gathered) late(q *Self) {
 	}
 	for i := range g.list {
 		if e := &g.list[i]; e.rec.kind == kindCast {
-			n.tellLate(&Signal{Op: OpSend, To: q.pid, Body: e.castBody()})
+			n.tellLate(&transport.Signal{Op: transport.OpSend, To: q.pid, Body: e.castBody()})
 		}
 	}
 }
 
 // castBody is the cast in e as it came.
-func (e *envelope) castBody() Body {
+func (e *envelope) castBody() transport.Body {
 	if e.rec == castRecord[Foreign, Tell]() {
-		return Body{Kind: BodyCast, Value: (*Tell)(e.ptr).Term, Carried: string(e.annotation().carried)}
+		return transport.Body{Kind: transport.BodyCast, Value: (*Tell)(e.ptr).Term, Carried: string(e.annotation().carried)}
 	}
-	return Body{Kind: BodyCast, Value: reflect.NewAt(e.rec.msg.typ, e.ptr).Interface(), Type: &e.rec.asType, Carried: string(e.annotation().carried)}
+	return transport.Body{Kind: transport.BodyCast, Value: reflect.NewAt(e.rec.msg.typ, e.ptr).Interface(), Type: &e.rec.asType, Carried: string(e.annotation().carried)}
 }
 
 // enqueueAll queues the casts and plain messages that the peer has sent to q at an address. It reports false if q has
@@ -191,7 +192,7 @@ func (p *Self) takeAll(list []envelope) int {
 }
 
 // runGathered hands over what is left and runs the turn of the process that was made ready, see Run.
-func (t *Turns) runGathered() (onDuty bool) {
+func (t *readerTurns) runGathered() (onDuty bool) {
 	g := &t.gathered
 	if g.to == nil {
 		return t.g.Run()

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // collector keeps the numbers that it gets, and may be held up.
@@ -30,11 +32,11 @@ type collected struct{}
 func (collected) Call(c *collector, _ *Self) (int, error) { return len(c.got), nil }
 
 // reading is a link's reader, made by hand.
-func reading(n *Node, p *narrow) (turns *Turns, cast func(to PID, i int)) {
-	turns = (&Port{n}).NewTurns(func() {})
+func reading(n *Node, p *narrow) (turns *readerTurns, cast func(to PID, i int)) {
+	turns = (&nodePort{n}).NewTurns(func() {}).(*readerTurns)
 	rec, from := castRecord[*collector, collect](), PID{Node: "far@h", ID: 9, Creation: 1}
 	return turns, func(to PID, i int) {
-		turns.Deliver(p, &Signal{Op: OpSend, From: from, To: to, Body: Body{Kind: BodyCast, Type: &rec.asType, Value: &collect{i}}})
+		turns.Deliver(p, &transport.Signal{Op: transport.OpSend, From: from, To: to, Body: transport.Body{Kind: transport.BodyCast, Type: &rec.asType, Value: &collect{i}}})
 	}
 }
 
@@ -67,7 +69,7 @@ func TestGatheredMessagesKeepTheirOrder(t *testing.T) {
 		}
 		p.sent = nil
 		rec := callRecord[*collector, int, collected]()
-		turns.Deliver(p, &Signal{Op: OpSend, To: toB.PID(), Body: Body{Kind: BodyCall, Type: &rec.asType, Value: &collected{}, Tag: callOf(1),
+		turns.Deliver(p, &transport.Signal{Op: transport.OpSend, To: toB.PID(), Body: transport.Body{Kind: transport.BodyCall, Type: &rec.asType, Value: &collected{}, Tag: callOf(1),
 			From: PID{Node: "far@h", ID: 9, Creation: 1}}})
 		synctest.Wait()
 		if len(p.sent) != 1 || *p.sent[0].Body.Value.(*int) != 1 {
@@ -139,7 +141,7 @@ func TestGatheredMessagesForTheDead(t *testing.T) {
 		defer turns.Close()
 		turns.Last(false)
 		cast(to.PID(), 1)
-		turns.Deliver(p, &Signal{Op: OpSend, To: to.PID(), Body: Body{Kind: BodyCast, Value: Atom("term")}})
+		turns.Deliver(p, &transport.Signal{Op: transport.OpSend, To: to.PID(), Body: transport.Body{Kind: transport.BodyCast, Value: Atom("term")}})
 		n.procs.get(to.PID()).receiveExit(PID{}, ErrKilled, exitSignal)
 		synctest.Wait()
 		cast(to.PID(), 2) // for whom the process is not there any more

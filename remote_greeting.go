@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -35,7 +36,7 @@ type greeter interface {
 	MayGreet() bool
 }
 
-func (g *greeting) init(peer Peer) {
+func (g *greeting) init(peer transport.Peer) {
 	g.done, g.cancel = context.WithCancel(context.Background())
 	if p, ok := peer.(greeter); !ok || !p.MayGreet() {
 		g.settle()
@@ -104,7 +105,7 @@ func (internals) KeepsTypes(n *Node, peer Atom) bool {
 // probe makes the peer send something, once.
 func (l *remoteNode) probe() {
 	if !l.greeting.probed.Swap(true) {
-		l.control(&Signal{Op: OpMonitor, From: l.outsider, To: PID{Node: l.name}, Name: probeName, Ref: l.n.newRef()})
+		l.control(&transport.Signal{Op: transport.OpMonitor, From: l.outsider, To: PID{Node: l.name}, Name: probeName, Ref: l.n.newRef()})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // kernelName is the process to which Banyan nodes send what only they understand. Erlang nodes have no such name, and
@@ -51,8 +52,8 @@ func (hello) Cast(*kernel, *Self) error { return nil }
 // greeted takes note of a hello, of a drain, and of a call that was given up; false if it is another message. A peer
 // sends these only once, so they bypass the kernel's process, which may be restarting. So do queries for
 // the load, their replies and the messages of flow control, which must not wait for a turn. t may be nil.
-func (l *remoteNode) greeted(s *Signal, t *Turns) bool {
-	if s.Name != kernelName || s.Op != OpSendName {
+func (l *remoteNode) greeted(s *transport.Signal, t *readerTurns) bool {
+	if s.Name != kernelName || s.Op != transport.OpSendName {
 		return false
 	}
 	if l.handleLoad(&s.Body) || l.handleFlow(&s.Body, t) {
@@ -79,7 +80,7 @@ func (l *remoteNode) greeted(s *Signal, t *Turns) bool {
 	l.flowControl.Store(min(m.Version, protocol.Of(l.n)) >= protocol.FlowControl)
 	l.banyan.Store(true)
 	l.n.remotes.version.Add(1)
-	if f, ok := l.Peer.(Friend); ok {
+	if f, ok := l.Peer.(transport.Friend); ok {
 		f.Agreed(m.Version)
 	}
 	l.welcome()
@@ -106,9 +107,9 @@ func (m mailboxFull) Cast(k *kernel, _ *Self) error {
 }
 
 // kernelSignal is a cast to the peer's kernel. m is a pointer.
-func kernelSignal(l *remoteNode, m any) *Signal {
-	return &Signal{Op: OpSendName, From: l.n.outsider(), To: PID{Node: l.Node()}, Name: kernelName,
-		Body: Body{Kind: BodyCast, Value: m, Typed: true}}
+func kernelSignal(l *remoteNode, m any) *transport.Signal {
+	return &transport.Signal{Op: transport.OpSendName, From: l.n.outsider(), To: PID{Node: l.Node()}, Name: kernelName,
+		Body: transport.Body{Kind: transport.BodyCast, Value: m, Typed: true}}
 }
 
 func (l *remoteNode) greet() {

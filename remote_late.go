@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -31,9 +32,9 @@ func (n *Node) onLateCast(f turn.LateFunc) (remove func()) {
 }
 
 // tellLate tells of a message that found nobody.
-func (n *Node) tellLate(s *Signal) {
+func (n *Node) tellLate(s *transport.Signal) {
 	f := n.lateCast.Load()
-	if f == nil || s.Op != OpSend || s.Body.Kind != BodyCast {
+	if f == nil || s.Op != transport.OpSend || s.Body.Kind != transport.BodyCast {
 		return
 	}
 	m := s.Body.Value

@@ -2,7 +2,11 @@
 
 package banyan
 
-import "unicode/utf8"
+import (
+	"unicode/utf8"
+
+	"github.com/banyan-go/banyan/internal/transport"
+)
 
 // maxAtom is how many characters an atom has at most that goes to another node.
 const maxAtom = 255
@@ -29,7 +33,7 @@ func (l *remoteNode) makeLink(p *Self, to PID) bool {
 	p.mu.Unlock()
 	if on {
 		l.links[linkEnds{p.pid, to}] = struct{}{}
-		l.controlLocked(&Signal{Op: OpLink, From: p.pid, To: to})
+		l.controlLocked(&transport.Signal{Op: transport.OpLink, From: p.pid, To: to})
 	}
 	return true
 }
@@ -72,12 +76,12 @@ func (n *Node) unlinkRemote(p *Self, to PID) {
 		l.mu.Unlock()
 	}
 	if waits {
-		l.control(&Signal{Op: OpUnlink, From: p.pid, To: to, ID: id})
+		l.control(&transport.Signal{Op: transport.OpUnlink, From: p.pid, To: to, ID: id})
 	}
 }
 
 // linkFrom is a link that a process of another node makes.
-func (n *Node) linkFrom(l *remoteNode, s *Signal) {
+func (n *Node) linkFrom(l *remoteNode, s *transport.Signal) {
 	q := n.procs.get(s.To)
 	l.mu.Lock() // over both halves: the process may end in between, and tells l of it
 	linked := q != nil && !l.gone && q.linkedBy(s.From)
@@ -86,19 +90,19 @@ func (n *Node) linkFrom(l *remoteNode, s *Signal) {
 	}
 	l.mu.Unlock()
 	if !linked {
-		l.control(&Signal{Op: OpExit, From: s.To, To: s.From, Reason: ErrNoProcess})
+		l.control(&transport.Signal{Op: transport.OpExit, From: s.To, To: s.From, Reason: ErrNoProcess})
 	}
 }
 
 // unlinkFrom is the end of a link, asked for by the other side; it is acknowledged in every case.
-func (n *Node) unlinkFrom(l *remoteNode, s *Signal) {
+func (n *Node) unlinkFrom(l *remoteNode, s *transport.Signal) {
 	q := n.procs.get(s.To)
 	l.mu.Lock()
 	if q == nil || q.unlinkedFrom(s.From) {
 		delete(l.links, linkEnds{s.To, s.From})
 	}
 	l.mu.Unlock()
-	l.control(&Signal{Op: OpUnlinkAck, From: s.To, To: s.From, ID: s.ID})
+	l.control(&transport.Signal{Op: transport.OpUnlinkAck, From: s.To, To: s.From, ID: s.ID})
 }
 
 // unlinkedFrom takes a process's half of a link away. False: that half is being undone from here, and waits for its own acknowledgement.
@@ -116,7 +120,7 @@ func (p *Self) unlinkedFrom(there PID) bool {
 }
 
 // unlinkAck is the end of unlinkRemote, unless the process has linked itself again meanwhile.
-func (n *Node) unlinkAck(l *remoteNode, s *Signal) {
+func (n *Node) unlinkAck(l *remoteNode, s *transport.Signal) {
 	q := n.procs.get(s.To)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -143,7 +147,7 @@ func (n *Node) unlinkAck(l *remoteNode, s *Signal) {
 func (n *Node) exitRemote(p *Self, to PID, reason error, soon bool) {
 	if l := n.remotes.settled(to.Node); l != nil {
 		l.forgetLink(p.pid, to)
-		l.control(&Signal{Op: OpExit, From: p.pid, To: to, Reason: reasonOrNormal(reason), Soon: soon && p.onTurns(l)})
+		l.control(&transport.Signal{Op: transport.OpExit, From: p.pid, To: to, Reason: reasonOrNormal(reason), Soon: soon && p.onTurns(l)})
 	}
 }
 
@@ -175,7 +179,7 @@ func (l *remoteNode) makeMonitor(p *Self, ref Reference, w watch) bool {
 	p.mu.Unlock()
 	if on {
 		l.monitors[ref] = p
-		l.controlLocked(&Signal{Op: OpMonitor, From: p.pid, To: w.pid, Name: w.name, Ref: ref})
+		l.controlLocked(&transport.Signal{Op: transport.OpMonitor, From: p.pid, To: w.pid, Name: w.name, Ref: ref})
 	}
 	return true
 }
@@ -190,12 +194,12 @@ func (n *Node) demonitorRemote(p *Self, ref Reference, w watch) {
 	delete(l.monitors, ref)
 	l.mu.Unlock()
 	if ok {
-		l.control(&Signal{Op: OpDemonitor, From: p.pid, To: w.pid, Name: w.name, Ref: ref})
+		l.control(&transport.Signal{Op: transport.OpDemonitor, From: p.pid, To: w.pid, Name: w.name, Ref: ref})
 	}
 }
 
 // monitorFrom is a monitor that a process of another node wants on one of ours.
-func (n *Node) monitorFrom(l *remoteNode, s *Signal) {
+func (n *Node) monitorFrom(l *remoteNode, s *transport.Signal) {
 	q := n.addressee(s)
 	w := watcher{pid: s.From, name: s.Name}
 	if q != nil {
@@ -207,7 +211,7 @@ func (n *Node) monitorFrom(l *remoteNode, s *Signal) {
 	}
 	if q == nil || !q.watchedBy(s.Ref, w) {
 		l.takeWatched(s.Ref)
-		l.control(&Signal{Op: OpDown, From: s.To, Name: s.Name, To: s.From, Ref: s.Ref, Reason: ErrNoProcess})
+		l.control(&transport.Signal{Op: transport.OpDown, From: s.To, Name: s.Name, To: s.From, Ref: s.Ref, Reason: ErrNoProcess})
 	}
 }
 
@@ -225,18 +229,18 @@ func (n *Node) downRemote(p *Self, ref Reference, w watcher, reason error, soon 
 	if l == nil || l.takeWatched(ref) == nil {
 		return
 	}
-	s := signals.Get().(*Signal)
-	s.Op, s.From, s.To, s.Ref, s.Reason, s.Soon = OpDown, p.pid, w.pid, ref, reasonOrNormal(reason), soon && p.onTurns(l)
+	s := signals.Get().(*transport.Signal)
+	s.Op, s.From, s.To, s.Ref, s.Reason, s.Soon = transport.OpDown, p.pid, w.pid, ref, reasonOrNormal(reason), soon && p.onTurns(l)
 	if w.name != "" {
 		s.From, s.Name = PID{}, w.name
 	}
 	l.control(s)
-	*s = Signal{}
+	*s = transport.Signal{}
 	signals.Put(s)
 }
 
 // downFrom is a monitor of ours that fires on another node. It may be a call's.
-func (n *Node) downFrom(l *remoteNode, s *Signal) {
+func (n *Node) downFrom(l *remoteNode, s *transport.Signal) {
 	if s.Name == probeName {
 		l.greeting.settle()
 	}

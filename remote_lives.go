@@ -30,7 +30,7 @@ func (h *newLinks) call(log *slog.Logger) {
 // BeforeLink registers f to be called for each new connection to another node, before any process can send on it.
 // A process that f kills therefore never uses the connection. f delays the connection, so it must return promptly,
 // and it must not send messages. Call remove to unregister f.
-func (n *Node) BeforeLink(f func()) (remove func()) {
+func (internals) BeforeLink(n *Node, f func()) (remove func()) {
 	h := &n.newLinks
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -32,7 +32,7 @@ func TestBeforeLink(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		remove := n.BeforeLink(func() { _ = SendExit(n.Context(context.Background()), ref.PID(), ErrKill) })
+		remove := internals{}.BeforeLink(n, func() { _ = SendExit(n.Context(context.Background()), ref.PID(), ErrKill) })
 		go func() { _, _ = Call(n.Context(t.Context()), ref, talk{}) }() // it is killed
 		<-s.begun
 		next := &narrow{}
@@ -72,8 +72,8 @@ func TestDisconnectFrom(t *testing.T) {
 func TestBeforeLinkPanics(t *testing.T) {
 	linked(t, func(t *testing.T, n *Node, _ *narrow, _ *remoteNode) {
 		called, next := false, &narrow{}
-		n.BeforeLink(func() { panic("as it should") })
-		n.BeforeLink(func() { called = true })
+		internals{}.BeforeLink(n, func() { panic("as it should") })
+		internals{}.BeforeLink(n, func() { called = true })
 		n.remotes.up(n, next)
 		if !called || n.remotes.of(next) == nil {
 			t.Errorf("the second function was called: %v; links: %v", called, n.Nodes())

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // A router can ask a node for the current load of its servers. The reader of the connection answers, so the query
@@ -76,7 +77,7 @@ func (internals) AskLoad(n *Node, node Atom, pids []PID, limit int, hold time.Du
 }
 
 // handleLoad handles a query or a reply from the peer. It reports false for any other message.
-func (l *remoteNode) handleLoad(b *Body) bool {
+func (l *remoteNode) handleLoad(b *transport.Body) bool {
 	switch m := b.Value.(type) {
 	case *loadQuery:
 		_ = l.trySend(kernelSignal(l, &loadReply{m.ID, m.run(l.n)})) // the router does not depend on the reply

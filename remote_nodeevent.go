@@ -4,6 +4,8 @@ package banyan
 
 import (
 	"sync"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // NodeUp and NodeDown come to processes that watch the links of their node, see Self.MonitorNodes and Self.MonitorNode.
@@ -30,7 +32,7 @@ func (p *Self) MonitorNodes(on bool) {
 	}
 }
 
-func (n *Node) nodeEvent(peer Peer, up bool) {
+func (n *Node) nodeEvent(peer transport.Peer, up bool) {
 	var m any = NodeDown{peer.Node(), peer.Hidden()}
 	if up {
 		m = NodeUp{peer.Node(), peer.Hidden()}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"sync"
 	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Sizes are those that a mailbox counts.
@@ -40,9 +42,9 @@ type outflow struct {
 
 // flowSize returns what a signal counts against the window, or 0 if flow control does not apply to it. cast describes
 // the value if that is a cast, and is otherwise nil.
-func (l *remoteNode) flowSize(s *Signal, cast *record) int64 {
+func (l *remoteNode) flowSize(s *transport.Signal, cast *record) int64 {
 	switch {
-	case !l.flowControl.Load() || !s.isOneWay():
+	case !l.flowControl.Load() || !isOneWay(s):
 		return 0
 	case cast != nil && cast.repeated:
 		return 0
@@ -53,12 +55,12 @@ func (l *remoteNode) flowSize(s *Signal, cast *record) int64 {
 }
 
 // isOneWay reports whether s is a cast or a plain message.
-func (s *Signal) isOneWay() bool {
-	return s.Op <= OpSendAlias && (s.Body.Kind == BodyCast || s.Body.Kind == BodyTerm)
+func isOneWay(s *transport.Signal) bool {
+	return s.Op <= transport.OpSendAlias && (s.Body.Kind == transport.BodyCast || s.Body.Kind == transport.BodyTerm)
 }
 
 // tryFlow is trySend under flow control. size is the result of flowSize.
-func (l *remoteNode) tryFlow(s *Signal, size int64) error {
+func (l *remoteNode) tryFlow(s *transport.Signal, size int64) error {
 	if size == 0 {
 		return l.trySend(s)
 	}

@@ -12,11 +12,11 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
-// Port is the node as its transport sees it. All methods may be called from any goroutine; Deliver of one link in the
-// order of arrival, by one goroutine, and it does not block.
-type Port struct{ n *Node }
+// nodePort implements transport.Port and transport.Turner.
+type nodePort struct{ n *Node }
 
 func (n *Node) openTransport() error {
 	_, err := n.keepRunning(context.Background(), string(kernelName), func() (PID, error) {
@@ -26,46 +26,46 @@ func (n *Node) openTransport() error {
 	if err != nil {
 		return err
 	}
-	return n.cfg.transport.Open(n.Context(context.Background()), &Port{n})
+	return n.cfg.transport.Open(n.Context(context.Background()), &nodePort{n})
 }
 
 // Name is the node's full name.
-func (p *Port) Name() Atom { return p.n.name }
+func (p *nodePort) Name() Atom { return p.n.name }
 
 // Creation is the node's incarnation.
-func (p *Port) Creation() uint32 { return p.n.creation }
+func (p *nodePort) Creation() uint32 { return p.n.creation }
 
 // Node is the node itself, the environment for decoding Refs.
-func (p *Port) Node() *Node { return p.n }
+func (p *nodePort) Node() *Node { return p.n }
 
 // Logger is where the node logs.
-func (p *Port) Logger() *slog.Logger { return logqueue.Of(p.n) }
-
-// Go starts a goroutine that the node waits for when it stops; false if it has stopped.
-func (p *Port) Go(f func()) bool { return p.n.goroutines.start(f) }
+func (p *nodePort) Logger() *slog.Logger { return logqueue.Of(p.n) }
 
 // Up tells of a new link, after the handshake and before the first Deliver.
-func (p *Port) Up(peer Peer) { p.n.remotes.up(p.n, peer) }
+func (p *nodePort) Up(peer transport.Peer) { p.n.remotes.up(p.n, peer) }
 
 // Down tells that a link is gone, once, after the last Deliver: links, monitors and calls across it end now.
-func (p *Port) Down(peer Peer, reason error) { p.n.remotes.down(p.n, peer) }
+func (p *nodePort) Down(peer transport.Peer, reason error) { p.n.remotes.down(p.n, peer) }
 
-// MessageType is a registered message type of a server.
-type MessageType struct{ r *record }
+// wireType implements transport.MessageType.
+type wireType struct{ r *record }
 
 // New makes a message to decode into: a pointer.
-func (m *MessageType) New() any { return reflect.New(m.r.msg.typ).Interface() }
+func (m *wireType) New() any { return reflect.New(m.r.msg.typ).Interface() }
+
+// recordOf returns the record of a type that a serverTarget has found.
+func recordOf(t transport.MessageType) *record { return t.(*wireType).r }
 
 // Type is the message's Go type.
-func (m *MessageType) Type() reflect.Type { return m.r.msg.typ }
+func (m *wireType) Type() reflect.Type { return m.r.msg.typ }
 
-// Target is a server that a message is addressed to.
-type Target struct{ server reflect.Type }
+// serverTarget implements transport.Target.
+type serverTarget struct{ server reflect.Type }
 
 // Target finds out who is addressed; nil if that is no server here.
-func (p *Port) Target(s *Signal) *Target {
+func (p *nodePort) Target(s *transport.Signal) transport.Target {
 	q := p.n.addressee(s)
-	if q == nil && s.Name == kernelName && s.Body.Kind == BodyCast { // it is restarting, and greeted needs their types
+	if q == nil && s.Name == kernelName && s.Body.Kind == transport.BodyCast { // it is restarting, and greeted needs their types
 		return &serverKind[*kernel]().target
 	}
 	if _, state := p.n.dormant(s, q); state != nil {
@@ -78,7 +78,7 @@ func (p *Port) Target(s *Signal) *Target {
 }
 
 // Lookup finds the message type for a tag and a number of fields; nil if the server has none.
-func (t *Target) Lookup(call bool, tag Atom, arity int) *MessageType {
+func (t *serverTarget) Lookup(call bool, tag Atom, arity int) transport.MessageType {
 	if r, ok := wire.tagged.Load(tagKey{t.server, kindOf(call), tag, arity}); ok {
 		return &r.asType
 	}
@@ -88,7 +88,7 @@ func (t *Target) Lookup(call bool, tag Atom, arity int) *MessageType {
 }
 
 // LookupStruct finds the message type for the __struct__ of a map.
-func (t *Target) LookupStruct(call bool, name string) *MessageType {
+func (t *serverTarget) LookupStruct(call bool, name string) transport.MessageType {
 	if r, ok := wire.structs.Load(structKey{t.server, kindOf(call), name}); ok {
 		return &r.asType
 	}
@@ -98,7 +98,7 @@ func (t *Target) LookupStruct(call bool, name string) *MessageType {
 }
 
 // lookupByInterface finds a message whose method takes an interface that the server implements, as a local call does.
-func (t *Target) lookupByInterface(find func(server reflect.Type) (*record, bool)) *MessageType {
+func (t *serverTarget) lookupByInterface(find func(server reflect.Type) (*record, bool)) transport.MessageType {
 	for _, server := range wireInterfaces() {
 		if r, ok := find(server); ok && r.isFor(t.server) {
 			return &r.asType
@@ -123,34 +123,38 @@ func kindOf(call bool) recordKind {
 }
 
 // PendingReply tells how to decode the reply with that reference, if a call waits for it.
-func (p *Port) PendingReply(ref Reference) (ReplyType, bool) { return p.n.remotes.pendingReply(ref) }
+func (p *nodePort) PendingReply(ref Reference) (transport.ReplyType, bool) {
+	return p.n.remotes.pendingReply(ref)
+}
 
 // Complete ends a call with its reply: value is what ReplyType.Type names, by pointer, or err is set.
-func (p *Port) Complete(rt ReplyType, value any, err error) { p.complete(rt, value, err, nil) }
+func (p *nodePort) Complete(rt transport.ReplyType, value any, err error) {
+	p.complete(rt, value, err, nil)
+}
 
-func (p *Port) complete(rt ReplyType, value any, err error, co *sched.Coro) {
-	c := rt.c
-	pr := p.n.remotes.takeRef(rt.ref)
-	if pr == nil || !c.claim(rt.gen) {
+func (p *nodePort) complete(rt transport.ReplyType, value any, err error, co *sched.Coro) {
+	pr := p.n.remotes.takeRef(rt.Tag)
+	if pr == nil || !pr.c.claim(pr.gen) {
 		p.n.late.Add(1)
 		return
 	}
+	c := pr.c
 	if err == nil {
-		c.reply.ptr = rt.rec.reply.address(value)
+		c.reply.ptr = pr.rec.reply.address(value)
 	} else {
-		err = rt.meaning(err)
+		err = meaningOf(&rt, err)
 	}
 	c.err = err
 	if c.asks || c.stamp != "" {
 		c.load = rt.Load
 	}
-	c.finish(rt.gen, co)
+	c.finish(pr.gen, co)
 }
 
-// meaning is what an error that came as a reply says of the call: nothing, if it is the server's answer.
-func (rt *ReplyType) meaning(err error) error {
+// meaningOf is what an error that came as a reply says of the call: nothing, if it is the server's answer.
+func meaningOf(rt *transport.ReplyType, err error) error {
 	if rt.Answer {
-		return Nested(err)
+		return internals{}.Nested(err)
 	}
 	if _, ok := err.(*notDelivered); !ok && errors.Is(err, ErrNotDelivered) {
 		return &notDelivered{err} // with a text of its own, and all that the peer's runtime says of the call
@@ -159,9 +163,9 @@ func (rt *ReplyType) meaning(err error) error {
 }
 
 // addressee finds the process that a signal is for.
-func (n *Node) addressee(s *Signal) *Self {
+func (n *Node) addressee(s *transport.Signal) *Self {
 	switch {
-	case s.Op == OpSendAlias:
+	case s.Op == transport.OpSendAlias:
 		return n.aliases.get(s.Ref)
 	case s.Name != "":
 		return n.names.get(s.Name)
@@ -170,44 +174,46 @@ func (n *Node) addressee(s *Signal) *Self {
 }
 
 // Deliver brings a signal to its process. It takes what Body.Value and Spawn point to, but not s.
-func (p *Port) Deliver(peer Peer, s *Signal) { p.deliver(p.n.remotes.of(peer), s, nil, nil) }
+func (p *nodePort) Deliver(peer transport.Peer, s *transport.Signal) {
+	p.deliver(p.n.remotes.of(peer), s, nil, nil)
+}
 
-func (p *Port) deliver(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
+func (p *nodePort) deliver(l *remoteNode, s *transport.Signal, co *sched.Coro, t *readerTurns) {
 	n := p.n
 	if l == nil {
 		return // down already
 	}
 	switch s.Op {
-	case OpSend, OpSendName, OpSendAlias:
+	case transport.OpSend, transport.OpSendName, transport.OpSendAlias:
 		n.deliverBody(l, s, co, t)
-	case OpLink:
+	case transport.OpLink:
 		n.linkFrom(l, s)
-	case OpUnlink:
+	case transport.OpUnlink:
 		n.unlinkFrom(l, s)
-	case OpUnlinkAck:
+	case transport.OpUnlinkAck:
 		n.unlinkAck(l, s)
-	case OpExit:
+	case transport.OpExit:
 		l.forgetLink(s.To, s.From)
 		if q := n.procs.get(s.To); q != nil {
 			q.receiveExit(s.From, reasonOrNormal(s.Reason), exitLink)
 		}
-	case OpExit2:
+	case transport.OpExit2:
 		if q := n.procs.get(s.To); q != nil {
 			q.receiveExit(s.From, reasonOrNormal(s.Reason), exitSignal)
 		}
-	case OpMonitor:
+	case transport.OpMonitor:
 		n.monitorFrom(l, s)
-	case OpDemonitor:
+	case transport.OpDemonitor:
 		if q := l.takeWatched(s.Ref); q != nil {
 			q.unwatchedBy(s.Ref)
 		}
-	case OpDown:
+	case transport.OpDown:
 		n.downFrom(l, s)
-	case OpSpawn:
+	case transport.OpSpawn:
 		n.spawnFrom(l, s, t)
-	case OpSpawnReply:
+	case transport.OpSpawnReply:
 		n.remotes.spawned(l, s)
-	case OpGroupLeader:
+	case transport.OpGroupLeader:
 		n.procs.get(s.To).led(s.From)
 	}
 }
@@ -233,7 +239,7 @@ func (r Request) Reply(ctx context.Context, v any) error {
 }
 
 // deliverBody queues a message that came from another node. t may be nil.
-func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
+func (n *Node) deliverBody(l *remoteNode, s *transport.Signal, co *sched.Coro, t *readerTurns) {
 	b := &s.Body
 	if l.greeted(s, t) {
 		return
@@ -242,13 +248,13 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 	if b.Nobody && q != nil && q.kind.server != nil {
 		q = nil // it has come since the message was decoded, and would not understand it
 	}
-	if b.Kind == BodyCall {
+	if b.Kind == transport.BodyCall {
 		if s.Name == "" || !n.holdCall(l, s, q) {
 			n.deliverCall(l, s, q, co)
 		}
 		return
 	}
-	if b.Kind == BodySystem {
+	if b.Kind == transport.BodySystem {
 		n.deliverSystem(l, s, q)
 		return
 	}
@@ -264,16 +270,16 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 	}
 	var e envelope
 	switch {
-	case b.misses(q):
+	case misses(b, q):
 		n.deadLetters.Add(1)
 		return
-	case b.Kind == BodyCast && b.Type != nil:
-		e = envelope{rec: b.Type.r, ptr: b.Type.r.msg.address(b.Value)}
+	case b.Kind == transport.BodyCast && b.Type != nil:
+		e = envelope{rec: recordOf(b.Type), ptr: recordOf(b.Type).msg.address(b.Value)}
 		if e.ptr == nil {
 			n.deadLetters.Add(1)
 			return
 		}
-	case b.Kind == BodyCast && q.kind.server != nil:
+	case b.Kind == transport.BodyCast && q.kind.server != nil:
 		rec := castRecord[Foreign, Tell]()
 		e = envelope{rec: rec, ptr: unsafe.Pointer(&Tell{b.Value})}
 	default:
@@ -296,7 +302,7 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 }
 
 // deliverCall queues a call that came from another node.
-func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
+func (n *Node) deliverCall(l *remoteNode, s *transport.Signal, q *Self, co *sched.Coro) {
 	b := &s.Body
 	if q == nil {
 		// Erlang's callers learn it by their monitor; Banyan's by this.
@@ -310,7 +316,7 @@ func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
 	switch {
 	case l.refuses():
 		err = ErrNodeBusy
-	case b.misses(q):
+	case misses(b, q):
 		err = ErrNotUnderstood
 	case q.plain != nil:
 		e = infoEnvelope(Request{b.From, b.Value, b.TagTerm, b.Tag})
@@ -332,17 +338,19 @@ func (n *Node) deliverCall(l *remoteNode, s *Signal, q *Self, co *sched.Coro) {
 
 // misses reports whether a message was decoded for a server of another type than q: the name that it was sent to has
 // changed hands since.
-func (b *Body) misses(q *Self) bool { return b.Type != nil && !b.Type.r.isFor(q.kind.server) }
+func misses(b *transport.Body, q *Self) bool {
+	return b.Type != nil && !recordOf(b.Type).isFor(q.kind.server)
+}
 
 // sizeOfAny is what a value counts in a mailbox.
 func sizeOfAny(v *any) uint32 { return uint32(min(anyPayload().plan.Size(unsafe.Pointer(v)), 1<<31)) }
 
 // callFrom is a call that came from another node, for a server.
-func callFrom(l *remoteNode, b *Body, q *Self) envelope {
+func callFrom(l *remoteNode, b *transport.Body, q *Self) envelope {
 	c := &call{node: l.n, remote: &remoteCaller{l: l, callee: q.pid, from: b.From, tag: b.Tag, term: b.TagTerm}}
 	rec := callRecord[Foreign, any, Ask[any]]()
 	if c.remote.untyped = b.Type == nil; b.Type != nil {
-		rec = b.Type.r
+		rec = recordOf(b.Type)
 		c.query.ptr = rec.msg.address(b.Value)
 	} else {
 		c.query.ptr = unsafe.Pointer(&Ask[any]{b.Value})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // From OTP 26 on, the answer to the system message get_state is {ok, State}. Before, and between Banyan nodes, it is
@@ -24,7 +25,7 @@ func (l *remoteNode) wrapsState(ctx context.Context) bool {
 		ctx, cancel := context.WithTimeout(NoConnect(ctx), releaseTimeout)
 		defer cancel()
 		args := []any{Atom("release"), Atom("erlang"), Atom("system_info"), []Atom{"otp_release"}}
-		if reason, err := RunAt(ctx, l.name, "erpc", "execute_call", args); err == nil {
+		if reason, err := (internals{}).RunAt(ctx, l.name, "erpc", "execute_call", args); err == nil {
 			l.release.Store(l.n.releaseIn(reason))
 		}
 	}
@@ -57,13 +58,13 @@ func (n *Node) unwrapState(ctx context.Context, node Atom, answer any) any {
 }
 
 // answerState has deliver queue a get_state of the peer, with the answer that the peer expects.
-func (l *remoteNode) answerState(req *SystemRequest, deliver func(*SystemRequest)) {
+func (l *remoteNode) answerState(req *transport.SystemRequest, deliver func(*transport.SystemRequest)) {
 	run := func() {
 		if !l.wrapsState(l.n.Context(context.Background())) {
 			deliver(req)
 			return
 		}
-		deliver(&SystemRequest{Op: req.Op, Answer: func(st ServerStatus) any {
+		deliver(&transport.SystemRequest{Op: req.Op, Answer: func(st transport.ServerStatus) any {
 			return term.Tuple{Atom("ok"), req.Answer(st)}
 		}})
 	}

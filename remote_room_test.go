@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Who waits for room in a link and gives up leaves nothing behind, however many there are while it stays full.
@@ -34,7 +36,7 @@ func TestWaitsForRoomAreForgotten(t *testing.T) {
 			done <- err
 		}()
 		synctest.Wait()
-		if sent := p.open(); len(sent) != 1 || sent[0].Body.Kind != BodyCall {
+		if sent := p.open(); len(sent) != 1 || sent[0].Body.Kind != transport.BodyCall {
 			t.Errorf("%d signals once there is room", len(sent))
 		}
 		if err := <-done; !errors.Is(err, ErrTimeout) {
@@ -62,10 +64,10 @@ func TestTicketsOfCallersThatGaveUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		from := PID{Node: "far@h", ID: 9, Creation: 1}
-		mt := (&Target{server.h.proc.kind.server}).Lookup(true, "ticket", 0)
+		mt := (&serverTarget{server.h.proc.kind.server}).Lookup(true, "ticket", 0)
 		for i := range 10 {
-			body := Body{Kind: BodyCall, Value: mt.New(), Type: mt, Tag: callOf(i), From: from}
-			n.deliverBody(l, &Signal{Op: OpSend, From: from, To: server.PID(), Body: body}, nil, nil)
+			body := transport.Body{Kind: transport.BodyCall, Value: mt.New(), Type: mt, Tag: callOf(i), From: from}
+			n.deliverBody(l, &transport.Signal{Op: transport.OpSend, From: from, To: server.PID(), Body: body}, nil, nil)
 		}
 		synctest.Wait()
 		owed := func() int { i, _ := n.Info(server.PID()); return i.Owed }

@@ -11,8 +11,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -93,7 +95,7 @@ func spawnNamed(ctx context.Context, state reflect.Type, node Atom, name string,
 		}
 		return n.handleOf(pid, state)
 	}
-	req := SpawnRequest{Module: spawnModule, Function: Atom(name)}
+	req := transport.SpawnRequest{Module: spawnModule, Function: Atom(name)}
 	if args != nil {
 		at, err := argsOf(reflect.TypeOf(args).Elem())
 		if err != nil {
@@ -131,7 +133,7 @@ func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opt
 	if n == nil {
 		return PID{}, &OpError{Op: "spawn", To: string(node), What: string(function), Err: ErrNoNode}
 	}
-	req := SpawnRequest{Module: module, Function: function, Args: args}
+	req := transport.SpawnRequest{Module: module, Function: function, Args: args}
 	var pid PID
 	var err error
 	if node == n.name || node == "" {
@@ -146,7 +148,7 @@ func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opt
 }
 
 // spawnHere is SpawnFunc on this node. The function gets a copy of the arguments if package etf is linked.
-func (n *Node) spawnHere(from caller, req SpawnRequest, opts []SpawnOption) (PID, error) {
+func (n *Node) spawnHere(from caller, req transport.SpawnRequest, opts []SpawnOption) (PID, error) {
 	args := slices.Clone(req.Args)
 	if terms := typereg.Terms.Load(); terms != nil {
 		for i, arg := range req.Args {
@@ -172,12 +174,12 @@ func (n *Node) spawnHere(from caller, req SpawnRequest, opts []SpawnOption) (PID
 // which is how Erlang's erpc answers. It waits until ctx is over, without bound if that has no end; then err is ErrTimeout
 // or the context's, and the process goes on. err is set if the process could not be started or the link broke, too. The
 // node may be this one: then the function gets args and the caller its reason as they are, without a copy.
-func RunAt(ctx context.Context, node, module, function Atom, args []any) (reason, err error) { //lint:any terms
+func (internals) RunAt(ctx context.Context, node, module, function Atom, args []any) (reason, err error) { //lint:any terms
 	n := nodeOf(ctx)
 	if n == nil {
 		return nil, &OpError{Op: "run", To: string(node), What: string(function), Err: ErrNoNode}
 	}
-	req := SpawnRequest{Module: module, Function: function, Args: args, Monitor: true}
+	req := transport.SpawnRequest{Module: module, Function: function, Args: args, Monitor: true}
 	var s *spawning
 	if from := callerOf(ctx); node == n.name || node == "" {
 		s, err = n.runHere(ctx, from, req)
@@ -193,7 +195,7 @@ func RunAt(ctx context.Context, node, module, function Atom, args []any) (reason
 	return s.err, nil
 }
 
-func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req SpawnRequest, opts []SpawnOption) (PID, error) {
+func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req transport.SpawnRequest, opts []SpawnOption) (PID, error) {
 	var c spawnConfig
 	for _, o := range opts {
 		o.apply(&c)
@@ -224,7 +226,7 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 }
 
 // requestSpawn asks for a process and waits for the answer, or with run for its end. An error means that there is none.
-func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req SpawnRequest, name Atom, self *Self, run bool) (*spawning, error) {
+func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req transport.SpawnRequest, name Atom, self *Self, run bool) (*spawning, error) {
 	l, err := n.link(ctx, from, node, 0)
 	if err == nil && name != "" {
 		err = l.checkSpawnName(ctx, from)
@@ -244,7 +246,7 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 		pid = from.self.pid
 	}
 	req.GroupLeader = n.leaderFor(from)
-	if err := l.send(ctx, from, &Signal{Op: OpSpawn, From: pid, Name: name, Ref: s.ref, Spawn: &req}, 0, false); err != nil {
+	if err := l.send(ctx, from, &transport.Signal{Op: transport.OpSpawn, From: pid, Name: name, Ref: s.ref, Spawn: &req}, 0, false); err != nil {
 		l.takeSpawn(s.ref)
 		return nil, err
 	}
@@ -254,7 +256,7 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 	defer s.mu.Unlock()
 	if s.gaveUp != nil {
 		if run && !s.pid.IsZero() {
-			l.control(&Signal{Op: OpDemonitor, From: pid, To: s.pid, Ref: s.ref})
+			l.control(&transport.Signal{Op: transport.OpDemonitor, From: pid, To: s.pid, Ref: s.ref})
 		}
 		return nil, s.gaveUp
 	}
@@ -286,7 +288,7 @@ func waitOver(ctx context.Context, from caller, w *waiter, giveUp func(error)) {
 }
 
 // runHere is RunAt on this node.
-func (n *Node) runHere(ctx context.Context, from caller, req SpawnRequest) (*spawning, error) {
+func (n *Node) runHere(ctx context.Context, from caller, req transport.SpawnRequest) (*spawning, error) {
 	s := &spawning{w: newWaiter(from), ref: n.newRef(), run: true}
 	f := n.functions.find(req.Module, req.Function, len(req.Args))
 	if f == nil {
@@ -344,7 +346,7 @@ func (l *remoteNode) takeSpawn(ref Reference) *spawning {
 
 // spawnFrom starts what another node asks for: a function that Export made known, or a registered constructor.
 // With t a function runs on the reader of the link.
-func (n *Node) spawnFrom(l *remoteNode, s *Signal, t *Turns) {
+func (n *Node) spawnFrom(l *remoteNode, s *transport.Signal, t *readerTurns) {
 	if f := n.functions.find(s.Spawn.Module, s.Spawn.Function, len(s.Spawn.Args)); f != nil {
 		n.spawnFunction(l, s, f, t)
 		return
@@ -352,7 +354,7 @@ func (n *Node) spawnFrom(l *remoteNode, s *Signal, t *Turns) {
 	req := *s.Spawn
 	from, ref, name := s.From, s.Ref, s.Name
 	reply := func(pid PID, err Atom) {
-		l.control(&Signal{Op: OpSpawnReply, To: from, Ref: ref, From: pid, Err: err,
+		l.control(&transport.Signal{Op: transport.OpSpawnReply, To: from, Ref: ref, From: pid, Err: err,
 			Linked: req.Link && err == "", Monitored: req.Monitor && err == ""})
 	}
 	opt := spawnOption(func(c *spawnConfig) {
@@ -362,21 +364,21 @@ func (n *Node) spawnFrom(l *remoteNode, s *Signal, t *Turns) {
 			c.parent = from
 		}
 		c.ready = func(p *Self) {
-			l.answerSpawn(p, &Signal{Op: OpSpawnReply, To: from, Ref: ref, From: p.pid, Linked: req.Link, Monitored: req.Monitor})
+			l.answerSpawn(p, &transport.Signal{Op: transport.OpSpawnReply, To: from, Ref: ref, From: p.pid, Linked: req.Link, Monitored: req.Monitor})
 		}
 	})
 	n.spawnConstructor(l, s, opt, reply)
 }
 
 // spawnFunction starts a process that runs a function.
-func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
+func (n *Node) spawnFunction(l *remoteNode, s *transport.Signal, f *exported, t *readerTurns) {
 	req := s.Spawn
-	reply := signals.Get().(*Signal)
+	reply := signals.Get().(*transport.Signal)
 	defer func() {
-		*reply = Signal{}
+		*reply = transport.Signal{}
 		signals.Put(reply)
 	}()
-	reply.Op, reply.To, reply.Ref = OpSpawnReply, s.From, s.Ref
+	reply.Op, reply.To, reply.Ref = transport.OpSpawnReply, s.From, s.Ref
 	args := req.Args
 	p := n.newPlain(func(self *Self) error { return f.run(self, args) }, f.key)
 	if !n.goroutines.enter() {
@@ -401,7 +403,7 @@ func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
 			return
 		}
 	}
-	onReader := t != nil && !f.pace.lasts()
+	onReader := t != nil && !f.pace.Lasts()
 	reply.From, reply.Linked, reply.Monitored, reply.Soon = p.pid, req.Link, req.Monitor, onReader
 	l.answerSpawn(p, reply)
 	if onReader {
@@ -415,7 +417,7 @@ func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
 // answerSpawn tells who asked for the process p that it is there, and makes the link and the monitor that were asked for, before p
 // does anything. That is one step for whoever tells of p's end, as that takes the same lock: the end can be neither missed nor
 // told before the answer.
-func (l *remoteNode) answerSpawn(p *Self, reply *Signal) {
+func (l *remoteNode) answerSpawn(p *Self, reply *transport.Signal) {
 	from, ref := reply.To, reply.Ref
 	l.mu.Lock()
 	gone, linked, watched := l.gone, false, false
@@ -428,10 +430,10 @@ func (l *remoteNode) answerSpawn(p *Self, reply *Signal) {
 		}
 		l.controlLocked(reply)
 		if reply.Linked && !linked { // it was killed before it began
-			l.controlLocked(&Signal{Op: OpExit, From: p.pid, To: from, Reason: p.exitReason()})
+			l.controlLocked(&transport.Signal{Op: transport.OpExit, From: p.pid, To: from, Reason: p.exitReason()})
 		}
 		if reply.Monitored && !watched {
-			l.controlLocked(&Signal{Op: OpDown, From: p.pid, To: from, Ref: ref, Reason: p.exitReason()})
+			l.controlLocked(&transport.Signal{Op: transport.OpDown, From: p.pid, To: from, Ref: ref, Reason: p.exitReason()})
 		}
 	}
 	l.mu.Unlock()
@@ -442,7 +444,7 @@ func (l *remoteNode) answerSpawn(p *Self, reply *Signal) {
 
 // spawnConstructor starts a registered constructor. A Banyan node is told when that has returned, and of its error. Erlang
 // has the pid at once, and hears of the error as the reason for which the process ends.
-func (n *Node) spawnConstructor(l *remoteNode, s *Signal, opt SpawnOption, reply func(PID, Atom)) {
+func (n *Node) spawnConstructor(l *remoteNode, s *transport.Signal, opt SpawnOption, reply func(PID, Atom)) {
 	req, ours := *s.Spawn, l.banyan.Load()
 	c := spawnable(req.Function)
 	switch {
@@ -480,7 +482,7 @@ func (n *Node) spawnConstructor(l *remoteNode, s *Signal, opt SpawnOption, reply
 
 // constructorFailed answers a spawn with an error. A peer that keeps types gets it whole, as it gets an exit reason.
 func (l *remoteNode) constructorFailed(to PID, ref Reference, err error) {
-	reply := &Signal{Op: OpSpawnReply, To: to, Ref: ref, Err: spawnFailed(err)}
+	reply := &transport.Signal{Op: transport.OpSpawnReply, To: to, Ref: ref, Err: spawnFailed(err)}
 	if op, ok := err.(*OpError); ok && op != nil && op.Op == "spawn" { // the caller adds its own
 		err = op.Err
 	}
@@ -494,7 +496,7 @@ func (l *remoteNode) constructorFailed(to PID, ref Reference, err error) {
 // say.
 func spawnFailed(err error) (a Atom) {
 	if p := guard.Call(func() { a = spawnFailure(err) }); p != nil { // an error of the user's
-		return Atom(truncate("error: "+guard.ErrorText(err), 240))
+		return Atom(clip.Prefix("error: "+guard.ErrorText(err), 240))
 	}
 	return a
 }
@@ -507,7 +509,7 @@ func spawnFailure(err error) Atom {
 	case !exact:
 		code += ": " + err.Error()
 	}
-	return Atom(truncate(code, 240))
+	return Atom(clip.Prefix(code, 240))
 }
 
 // spawnError is the inverse of spawnFailed.
@@ -526,25 +528,16 @@ func spawnError(a Atom) error {
 	return &RemoteError{Text: strings.TrimPrefix(string(a), "error: ")}
 }
 
-func truncate(s string, max int) string {
-	for i := range s {
-		if i > max {
-			return s[:i]
-		}
-	}
-	return s
-}
-
 // spawnDead answers a spawn that cannot be as Erlang does: the process starts, and dies.
-func (n *Node) spawnDead(l *remoteNode, s *Signal, reason error) {
+func (n *Node) spawnDead(l *remoteNode, s *transport.Signal, reason error) {
 	req := *s.Spawn
 	dead := PID{Node: n.name, ID: 1, Serial: uint32(n.refs.Add(1)), Creation: n.creation}
-	l.control(&Signal{Op: OpSpawnReply, To: s.From, Ref: s.Ref, From: dead, Linked: req.Link, Monitored: req.Monitor})
+	l.control(&transport.Signal{Op: transport.OpSpawnReply, To: s.From, Ref: s.Ref, From: dead, Linked: req.Link, Monitored: req.Monitor})
 	if req.Link {
-		l.control(&Signal{Op: OpExit, From: dead, To: s.From, Reason: reason})
+		l.control(&transport.Signal{Op: transport.OpExit, From: dead, To: s.From, Reason: reason})
 	}
 	if req.Monitor {
-		l.control(&Signal{Op: OpDown, From: dead, To: s.From, Ref: s.Ref, Reason: reason})
+		l.control(&transport.Signal{Op: transport.OpDown, From: dead, To: s.From, Ref: s.Ref, Reason: reason})
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"reflect"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // RegisterSpawnArgs is RegisterSpawn for a constructor with an argument. If A is a struct its fields, which must be exported,
@@ -44,14 +46,14 @@ func SpawnAtArgs[S, A any](ctx context.Context, node Atom, name string, args A, 
 	return spawnAt[S](ctx, node, name, box, opts)
 }
 
-// SpawnArgs is the argument of a registered constructor, as a transport has to decode it.
-type SpawnArgs struct {
+// spawnArgs implements transport.SpawnArgs.
+type spawnArgs struct {
 	typ    reflect.Type
 	fields bool // its fields are the arguments
 }
 
 // New makes one to decode into: value is a pointer to it, and into holds a pointer for each argument.
-func (a *SpawnArgs) New() (value any, into []any) {
+func (a *spawnArgs) New() (value any, into []any) {
 	v := reflect.New(a.typ)
 	if !a.fields {
 		return v.Interface(), []any{v.Interface()}
@@ -64,7 +66,7 @@ func (a *SpawnArgs) New() (value any, into []any) {
 }
 
 // arity is the number of arguments; nil has none.
-func (a *SpawnArgs) arity() int {
+func (a *spawnArgs) arity() int {
 	switch {
 	case a == nil:
 		return 0
@@ -75,7 +77,7 @@ func (a *SpawnArgs) arity() int {
 }
 
 // Bad is the error for an argument, counted from 0, that does not fit.
-func (a *SpawnArgs) Bad(name Atom, i int, why error) error {
+func (a *spawnArgs) Bad(name Atom, i int, why error) error {
 	field := a.typ.String()
 	if a.fields {
 		field = a.typ.Field(i).Name
@@ -84,7 +86,7 @@ func (a *SpawnArgs) Bad(name Atom, i int, why error) error {
 }
 
 // split gives the arguments one by one. v is a pointer to the value.
-func (a *SpawnArgs) split(v any) []any {
+func (a *spawnArgs) split(v any) []any {
 	e := reflect.ValueOf(v).Elem()
 	if !a.fields {
 		return []any{e.Interface()}
@@ -99,11 +101,11 @@ func (a *SpawnArgs) split(v any) []any {
 // ownTerm is what types have that are one argument, whatever their fields are.
 type ownTerm interface{ MarshalTerm() (any, error) }
 
-func argsOf(t reflect.Type) (*SpawnArgs, error) {
+func argsOf(t reflect.Type) (*spawnArgs, error) {
 	if _, err := payloadOf(t); err != nil {
 		return nil, err
 	}
-	a := &SpawnArgs{typ: t}
+	a := &spawnArgs{typ: t}
 	own := reflect.TypeFor[ownTerm]()
 	switch t {
 	case pidType, refType, timeType:
@@ -122,12 +124,12 @@ func argsOf(t reflect.Type) (*SpawnArgs, error) {
 }
 
 // SpawnArgs tells how to decode the arguments of a spawn, if it is one of a constructor that takes that many.
-func (p *Port) SpawnArgs(s *SpawnRequest) *SpawnArgs {
+func (p *nodePort) SpawnArgs(s *transport.SpawnRequest) transport.SpawnArgs {
 	if s.Module != spawnModule {
 		return nil
 	}
 	c := spawnable(s.Function)
-	if c == nil || c.args.arity() != len(s.Args) {
+	if c == nil || c.args == nil || c.args.arity() != len(s.Args) {
 		return nil
 	}
 	return c.args

@@ -10,9 +10,10 @@ import (
 
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
-// Turns lets the reader of a link run what has arrived itself, instead of waking somebody for it: between two processes that
+// readerTurns lets the reader of a link run what has arrived itself, instead of waking somebody for it: between two processes that
 // answer each other nobody else has to wake up. That is the handler of the last message that has arrived, and the functions
 // (see Export) that any of the messages asks for: Deliver and Complete of Turns in place of Port's, then Run when there is
 // nothing else to do but to wait for more.
@@ -23,11 +24,11 @@ import (
 // All methods are for the one goroutine that reads, and for one link. A handler or function may last or block: after about two
 // milliseconds over is called, once, from another goroutine; at once if a function waits for something by this package.
 // Then somebody else must read on, with a Turns of his own.
-type Turns struct {
-	p    *Port
+type readerTurns struct {
+	p    *nodePort
 	g    *sched.Guest
 	last bool // the next message is the last one
-	peer Peer
+	peer transport.Peer
 	// remote is what the table of links said of peer when it was nodes.
 	remote *remoteNode
 	nodes  *map[Atom]*remoteNode
@@ -35,16 +36,16 @@ type Turns struct {
 	gathered gathered
 
 	mu        sync.Mutex
-	functions []*Self              // processes that wait for Run; guarded by mu
-	pace      atomic.Pointer[Pace] // of the function that runs
+	functions []*Self                        // processes that wait for Run; guarded by mu
+	pace      atomic.Pointer[transport.Pace] // of the function that runs
 }
 
 // NewTurns makes Turns for a goroutine that reads.
-func (p *Port) NewTurns(over func()) *Turns {
-	t := &Turns{p: p, last: true}
+func (p *nodePort) NewTurns(over func()) transport.Turns {
+	t := &readerTurns{p: p, last: true}
 	t.g = p.n.sched.NewGuest(func() {
 		if c := t.pace.Load(); c != nil {
-			c.lasted()
+			c.Lasted()
 		}
 		t.spill()
 		t.flush()
@@ -54,9 +55,9 @@ func (p *Port) NewTurns(over func()) *Turns {
 }
 
 // Last says whether the next message is the last one that has arrived, which it is if nothing is said.
-func (t *Turns) Last(last bool) { t.last = last }
+func (t *readerTurns) Last(last bool) { t.last = last }
 
-func (t *Turns) coro() *sched.Coro {
+func (t *readerTurns) coro() *sched.Coro {
 	if t.last {
 		return t.g.Coro()
 	}
@@ -64,23 +65,23 @@ func (t *Turns) coro() *sched.Coro {
 }
 
 // Deliver is Port's, but the process that the last message makes ready waits for Run, and functions do.
-func (t *Turns) Deliver(peer Peer, s *Signal) {
+func (t *readerTurns) Deliver(peer transport.Peer, s *transport.Signal) {
 	t.findLink(peer)
-	if s.Op > OpSendAlias || s.Body.Kind != BodyCast && s.Body.Kind != BodyTerm {
+	if s.Op > transport.OpSendAlias || s.Body.Kind != transport.BodyCast && s.Body.Kind != transport.BodyTerm {
 		t.handOver(t.coro())
 	}
 	t.p.deliver(t.remote, s, t.coro(), t)
 }
 
 // findLink sets remote.
-func (t *Turns) findLink(peer Peer) {
+func (t *readerTurns) findLink(peer transport.Peer) {
 	if m := t.p.n.remotes.nodes.Load(); m != t.nodes || peer != t.peer { // links have come or gone
 		t.peer, t.nodes, t.remote = peer, m, t.p.n.remotes.of(peer)
 	}
 }
 
 // Complete is Port's, but whom the last message makes ready waits for Run.
-func (t *Turns) Complete(rt ReplyType, value any, err error) {
+func (t *readerTurns) Complete(rt transport.ReplyType, value any, err error) {
 	t.handOver(t.coro())
 	t.p.complete(rt, value, err, t.coro())
 }
@@ -88,7 +89,7 @@ func (t *Turns) Complete(rt ReplyType, value any, err error) {
 // Run runs the turn of the process that was made ready, if there is a processor for it, and perhaps of those that it wakes
 // in turn; else it leaves that to a worker. Functions run one after another; what they and their ends have to say to the peer
 // goes out in one piece. False: over was called meanwhile, and the caller must read no more.
-func (t *Turns) Run() bool {
+func (t *readerTurns) Run() bool {
 	if !t.runGathered() {
 		return false
 	}
@@ -113,14 +114,14 @@ func (t *Turns) Run() bool {
 }
 
 // add puts a process in line for Run.
-func (t *Turns) add(p *Self) {
+func (t *readerTurns) add(p *Self) {
 	t.mu.Lock()
 	t.functions = append(t.functions, p)
 	t.mu.Unlock()
 }
 
 // next takes the next process, unless another goroutine has been told to read: then spill has them.
-func (t *Turns) next() *Self {
+func (t *readerTurns) next() *Self {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.functions) == 0 || !t.g.OnDuty() {
@@ -135,7 +136,7 @@ func (t *Turns) next() *Self {
 }
 
 // spill gives those that wait goroutines of their own.
-func (t *Turns) spill() {
+func (t *readerTurns) spill() {
 	t.mu.Lock()
 	list := t.functions
 	t.functions = nil
@@ -146,14 +147,14 @@ func (t *Turns) spill() {
 }
 
 // flush has the peer told what was kept for this.
-func (t *Turns) flush() {
-	if f, ok := t.peer.(Flusher); ok {
+func (t *readerTurns) flush() {
+	if f, ok := t.peer.(transport.Flusher); ok {
 		f.Flush()
 	}
 }
 
 // Close ends its use, without running what waits: a worker will, or a goroutine.
-func (t *Turns) Close() {
+func (t *readerTurns) Close() {
 	t.HandOver()
 	t.g.Close()
 	t.spill()
@@ -161,7 +162,7 @@ func (t *Turns) Close() {
 }
 
 // runOn runs a plain process on the goroutine of a link's reader. It leaves that to a goroutine of its own if no token is idle.
-func (p *Self) runOn(t *Turns) {
+func (p *Self) runOn(t *readerTurns) {
 	pp := p.plain
 	if !pp.TakeOn(t.g) {
 		go p.runPlain()
@@ -191,37 +192,15 @@ func (p *Self) onTurns(l *remoteNode) bool {
 	return p.plain != nil && p.plain.turns != nil && p.plain.turns.peer == l.Peer
 }
 
-// Pace is what is known of how long some work takes, see Self.Paced. The zero Pace knows nothing. It may be used by any number
-// of processes.
-type Pace struct {
-	rest atomic.Int32
-	key  atomic.Uint32 // a sched.Key; 0 until it is first needed
-}
-
-func (c *Pace) turnKey() sched.Key {
-	if c.key.Load() == 0 {
-		c.key.CompareAndSwap(0, uint32(sched.NewKey()))
-	}
-	return sched.Key(c.key.Load())
-}
-
-// paceRest is how often work that has lasted is expected to last again, before it is tried once more.
-const paceRest = 64
-
-func (c *Pace) lasted() { c.rest.Store(paceRest) }
-
-// lasts reports whether the work is expected to last.
-func (c *Pace) lasts() bool { return c.rest.Load() > 0 && c.rest.Add(-1) >= 0 }
-
 // Paced says that the process is going to do work of which c keeps how long it takes. It is for functions (see Export) that do
 // quick things and lasting ones: where only the former run on the reader of the link that asked, the latter do not hold that
 // up for two milliseconds each time. The scheduler also keeps such work from delaying work with another Pace. It does nothing
 // in a server.
-func (p *Self) Paced(c *Pace) {
+func (internals) Paced(p *Self, c *transport.Pace) {
 	if _, ok := p.mine(); !ok || p.plain == nil {
 		return
 	}
-	if slow := p.plain.ChangeKey(c.turnKey()); slow {
+	if slow := p.plain.ChangeKey(c.TurnKey()); slow {
 		p.plain.pause()
 		p.plain.resume()
 	}
@@ -229,7 +208,7 @@ func (p *Self) Paced(c *Pace) {
 	if t == nil {
 		return
 	}
-	if c.lasts() {
+	if c.Lasts() {
 		t.pace.Store(nil)
 		p.plain.leaveReader()
 		return

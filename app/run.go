@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // ControllerName is the registered name of the process that all applications belong to.
@@ -93,7 +94,7 @@ func Start(ctx context.Context, node *banyan.Node, apps ...Application) (*Runnin
 		r.cancel(banyan.ErrNodeStopped)
 		_ = r.Stop(ctx) // what is left when ctx ends the node kills, and reports
 	}
-	node.AtStopUntil(r.done, atStop) // it may stop while they start
+	friend.Of[banyan.Node]().AtStopUntil(node, r.done, atStop) // it may stop while they start
 	c := &controller{run: r, node: node, apps: sorted, stop: stop, ready: make(chan error, 1)}
 	r.pid, err = banyan.Go(node, func(self *banyan.Self) error { return c.main(self, ctx) }, banyan.Name(ControllerName), banyan.TrapExits())
 	if err != nil {
@@ -108,7 +109,7 @@ func Start(ctx context.Context, node *banyan.Node, apps ...Application) (*Runnin
 		<-r.done
 		return nil, err
 	}
-	node.AtStopUntil(r.done, atStop) // and then before what they have registered meanwhile
+	friend.Of[banyan.Node]().AtStopUntil(node, r.done, atStop) // and then before what they have registered meanwhile
 	return r, nil
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/event"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // sample has a field for each way in which a term loses something of a Go value.
@@ -312,7 +313,7 @@ func TestValuesInInterfaces(t *testing.T) {
 			wantSame(t, fmt.Sprintf("%T", tc.sent), tc.want, got.Any, err)
 		}
 
-		reply, err := banyan.CallAny(ctx, to.PID(), []any{"a", false})
+		reply, err := harness.Ask(ctx, to.PID(), []any{"a", false})
 		wantSame(t, "the reply to Ask", map[string]any{"a": true}, reply, err)
 		request, err := banyan.Call(c.Node("b@sim").Context(ctx), banyan.At[*mirror]("mirror", "b@sim"), lastKept{})
 		wantSame(t, "Ask", []any{"a", false}, request, err)
@@ -377,7 +378,7 @@ func TestUntypedMessages(t *testing.T) {
 			"Send":     func(m any) error { return banyan.Send(ctx, to.PID(), m) },
 			"SendName": func(m any) error { return banyan.SendName(ctx, "mirror", "b@sim", m) },
 			"Tell":     func(m any) error { return banyan.Cast(ctx, foreign, banyan.Tell{Term: m}) },
-			"Ask":      func(m any) error { _, err := banyan.CallAny(ctx, to.PID(), m); return err },
+			"Ask":      func(m any) error { _, err := harness.Ask(ctx, to.PID(), m); return err },
 		} {
 			for _, tc := range forms {
 				sent := send(tc.sent)
@@ -386,7 +387,7 @@ func TestUntypedMessages(t *testing.T) {
 				wantSame(t, fmt.Sprintf("%s of %T", how, tc.sent), tc.want, got, errors.Join(sent, err))
 			}
 		}
-		got, err := banyan.CallAny(ctx, to.PID(), etf.Atom("optional"))
+		got, err := harness.Ask(ctx, to.PID(), etf.Atom("optional"))
 		i := slices.IndexFunc(forms, func(f untypedForm) bool { return reflect.TypeOf(f.sent) == reflect.TypeFor[optional]() })
 		wantSame(t, "the reply of TermCall", forms[i].want, got, err)
 	})
@@ -402,7 +403,7 @@ func TestUntypedReplies(t *testing.T) {
 					t.Error(err)
 				}
 			}()
-			got, err := banyan.CallAny(ctx, p.PID(), 1)
+			got, err := harness.Ask(ctx, p.PID(), 1)
 			wantSame(t, fmt.Sprintf("Request.Reply of %T", tc.sent), tc.want, got, err)
 
 			// A typed reply has hints for older nodes too. They ignore them, which a node that pretends does not.
@@ -410,7 +411,7 @@ func TestUntypedReplies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, err = banyan.CallAny(ctx, local.PID(), lastKept{})
+			got, err = harness.Ask(ctx, local.PID(), lastKept{})
 			wantSame(t, fmt.Sprintf("a typed reply of %T to Ask", tc.sent), tc.sent, got, err)
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/netip"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -114,7 +116,7 @@ func (k *candidates) tried(addr string, now time.Time, answered, refused bool) {
 	if c == nil {
 		return
 	}
-	pause := min(time.Second<<min(c.fails, 10), maxPause)
+	pause := backoff.Nth(c.fails, time.Second, maxPause)
 	switch {
 	case refused:
 		pause, c.fails = refusedPause, 0

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/erlio"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -47,7 +48,6 @@ func waysToWait(pid banyan.PID) map[string]func(context.Context) {
 	return map[string]func(context.Context){
 		"Call":             func(c context.Context) { banyan.Call(c, to, deadlinePing{}) },
 		"CallRetry":        func(c context.Context) { banyan.CallRetry(c, to, deadlinePing{}) },
-		"CallAny":          func(c context.Context) { banyan.CallAny(c, pid, 1) },
 		"Cast":             func(c context.Context) { banyan.Cast(c, to, deadlineNote{}) },
 		"Resolve":          func(c context.Context) { to.Resolve(c) },
 		"Connect":          func(c context.Context) { banyan.NodeOf(c).Connect(c, node) },
@@ -61,7 +61,7 @@ func waysToWait(pid banyan.PID) map[string]func(context.Context) {
 		"SpawnAt":          func(c context.Context) { banyan.SpawnAt[*deadlineServer](c, node, "s") },
 		"SpawnAt, bound":   func(c context.Context) { banyan.SpawnAt[*deadlineServer](c, node, "s", banyan.StartTimeout(time.Hour)) },
 		"SpawnFunc":        func(c context.Context) { banyan.SpawnFunc(c, node, "m", "f", nil) },
-		"RunAt":            func(c context.Context) { banyan.RunAt(c, node, "m", "f", nil) },
+		"RunAt":            func(c context.Context) { friend.Of[banyan.Node]().RunAt(c, node, "m", "f", nil) },
 		"rpc.Call":         func(c context.Context) { rpc.Call[int](c, node, "m", "f") },
 		"rpc.BlockCall":    func(c context.Context) { rpc.BlockCall[int](c, node, "m", "f") },
 		"rpc.Cast":         func(c context.Context) { rpc.Cast(c, node, "m", "f") },
@@ -71,7 +71,7 @@ func waysToWait(pid banyan.PID) map[string]func(context.Context) {
 		"ets.Inspect":      func(c context.Context) { ets.Inspect(c, node) },
 		"erlio.PutChars":   func(c context.Context) { erlio.PutChars(c, pid, "x") },
 		"erlio.GetLine":    func(c context.Context) { erlio.GetLine(c, pid, "x") },
-		"cluster.At":       func(c context.Context) { cluster.At(node).Members(c) },
+		"cluster.At":       func(c context.Context) { friend.Of[cluster.Cluster]().At(node).Members(c) },
 		"rpc.MultiCall": func(c context.Context) {
 			for range rpc.MultiCall[int](c, []banyan.Atom{node, node}, "m", "f") {
 			}

@@ -68,8 +68,8 @@
 //
 // Drain marks a node as Draining, so that it gets no new work, waits until it has handled its messages, and leaves,
 // which usually takes a second. Quiesce does the same but stays a member, until Undrain. Calls to its PIDs are still
-// answered while the node runs, and fail with banyan.ErrNotDelivered when it stops. [At] performs these operations on
-// another node.
+// answered while the node runs, and fail with banyan.ErrNotDelivered when it stops. The banyan command performs these
+// operations on another node.
 //
 // # Concurrency
 //

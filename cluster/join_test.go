@@ -17,8 +17,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/friend"
-	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // blackhole is a simulated network in which nothing answers in 198.18.0.0/16. It counts the other connections.
@@ -112,7 +112,7 @@ func TestFirstStartDoesNotWaitForHostsThatAreOff(t *testing.T) {
 type slowToAccept struct{ cluster.Network }
 
 func (n slowToAccept) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	if !pace.Sleep(ctx, time.Second) {
+	if !backoff.Sleep(ctx, time.Second) {
 		return nil, ctx.Err()
 	}
 	return n.Network.Dial(ctx, addr)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/guard"
 )
@@ -72,7 +73,8 @@ func (c *Cluster) quiesce(ctx context.Context) (service context.Context, _ error
 	c.mu.Lock()
 	hooks := append(clusterhook.DrainHooks(c.node), c.hooks...)
 	c.mu.Unlock()
-	errs := []error{pause(ctx, heardTime)}
+	backoff.Sleep(ctx, heardTime)
+	errs := []error{context.Cause(ctx)}
 	for i := len(hooks) - 1; i >= 0; i-- {
 		errs = append(errs, c.callHook(ctx, hooks[i]))
 	}
@@ -258,7 +260,8 @@ func (c *Cluster) quiet(ctx context.Context) error {
 		return true
 	})
 	for wait := time.Millisecond; len(busy) > 0; wait = min(2*wait, 50*time.Millisecond) {
-		err := pause(ctx, wait)
+		backoff.Sleep(ctx, wait)
+		err := context.Cause(ctx)
 		var named []string
 		for pid := range busy {
 			p, ok := c.node.Info(pid)
@@ -301,16 +304,4 @@ func processName(p banyan.ProcessInfo) string {
 // works reports whether a server has something to do. Others always run, for all that can be seen.
 func works(p banyan.ProcessInfo) bool {
 	return p.Kind != "process" && p.Kind != serverKind && p.Status != "suspended" && (p.Status != "idle" || p.Queue > 0 || p.Owed > 0)
-}
-
-// pause waits; the error is why it did not wait so long.
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

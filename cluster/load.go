@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 const (
@@ -66,7 +68,7 @@ func (m *meter) read(now time.Time) Load {
 // countTurns counts those since the last time, but not those of processes that have ended meanwhile.
 func (m *meter) countTurns(now time.Time) {
 	did := uint64(0)
-	m.node.BriefSamples(func(s *banyan.Sample) bool {
+	friend.Of[banyan.Node]().BriefSamples(m.node, func(s *procinfo.Sample) bool {
 		i := int(s.PID.ID)
 		if i >= len(m.turns) {
 			m.turns = append(m.turns, make([]turned, i+1-len(m.turns)+i/4)...)

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // pages is what nodes have logged.
@@ -108,7 +109,7 @@ func TestLogNamesUndefinedFunction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p pages
 		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"), p.option())
-		if _, err := banyan.RunAt(sim.Node("a@sim").Context(t.Context()), "b@sim", "shop", "missing", nil); err != nil {
+		if _, err := friend.Of[banyan.Node]().RunAt(sim.Node("a@sim").Context(t.Context()), "b@sim", "shop", "missing", nil); err != nil {
 			t.Fatal(err)
 		}
 		if n := p.count("shop:missing/0"); n != 1 {

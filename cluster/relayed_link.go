@@ -14,13 +14,14 @@ import (
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // linkLayer is a transport whose links can be listened to, and can go through a third node. Package dist's is one.
 type linkLayer interface {
 	Beat(every time.Duration) error
 	Links() []dist.LinkInfo
-	PeerVia(ctx context.Context, node, via banyan.Atom) (banyan.Peer, error)
+	PeerVia(ctx context.Context, node, via banyan.Atom) (transport.Peer, error)
 }
 
 // listen begins to show life on all links, and to look who else does.

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // backlog is how many events wait for a slow reader before a new snapshot takes their place.
@@ -121,7 +124,7 @@ func sendWhenFree[M Event | NodesChanged](ctx context.Context, to banyan.PID, m 
 	for {
 		err := banyan.Send(ctx, to, m)
 		full := errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrNodeBusy)
-		if !full || pause(ctx, 50*time.Millisecond) != nil {
+		if !full || !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return
 		}
 	}
@@ -135,4 +138,18 @@ func (c *Cluster) publish(events []Event) {
 	for w := range c.watchers {
 		w.put(events)
 	}
+	routed := nodelocal.Shared[clusterhook.Members](c.node)
+	for _, e := range events {
+		routed.Set(string(e.Member.Name), e.forRouters())
+	}
+}
+
+// forRouters describes the member after the event.
+func (e Event) forRouters() clusterhook.Member {
+	m := e.Member
+	if e.Kind == Forgotten || m.State.Over() {
+		return clusterhook.Member{}
+	}
+	isRelayed := m.Reach == Indirect && m.Via != ""
+	return clusterhook.Member{Zone: m.Zone, Weight: m.Weight, Suspect: m.Reach != Reachable && !isRelayed}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
@@ -81,7 +82,7 @@ func (m *member) storeAuditBatch(ctx context.Context, trail *audit.Trail, rows [
 		if attempt == 0 {
 			logqueue.Of(m.node).Warn("audit records are not stored yet", "records", len(rows), "error", err)
 		}
-		if m.db.rest(ctx, auditPause<<min(attempt, 4)) != nil {
+		if m.db.rest(ctx, backoff.Nth(attempt, auditPause, 16*auditPause)) != nil {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -91,7 +92,7 @@ func (s *server) retry(ctx context.Context, request func(context.Context) error)
 
 // backOff waits before the next attempt, or returns why there is none.
 func (s *server) backOff(ctx context.Context, attempt int, cause error) error {
-	switch err := s.db.rest(ctx, min(10*time.Millisecond<<min(attempt, 5), 250*time.Millisecond)); {
+	switch err := s.db.rest(ctx, backoff.Nth(attempt, 10*time.Millisecond, 250*time.Millisecond)); {
 	case err == nil, errors.Is(err, ErrClosed), errors.Is(err, context.Canceled):
 		return err
 	default:

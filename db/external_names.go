@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
@@ -87,10 +88,7 @@ func (l *serverLeases) follow() {
 			pause = l.every
 			signal(l.stale)
 		}
-		select {
-		case <-l.ctx.Done():
-		case <-time.After(pause):
-		}
+		backoff.Sleep(l.ctx, pause)
 	}
 }
 

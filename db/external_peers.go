@@ -7,6 +7,7 @@ import (
 	"maps"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/external"
 )
 
@@ -85,10 +86,8 @@ func (l *serverLeases) confirmAdopted() {
 			return
 		case <-l.adopted:
 		}
-		select {
-		case <-l.ctx.Done():
+		if !backoff.Sleep(l.ctx, adoptTime/4) {
 			return
-		case <-time.After(adoptTime / 4):
 		}
 		if len(l.s.sessions.peers()) > 0 {
 			ctx, cancel := context.WithTimeout(l.ctx, adoptTime/2)

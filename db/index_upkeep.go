@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 const (
@@ -35,7 +35,7 @@ type indexUpkeep struct {
 	mu       sync.Mutex
 	regular  time.Time         // when the last regular round was asked for
 	running  bool              // a goroutine runs a round, or pauses after one
-	wanted   *banyan.Latch     // opens after the next round; nil if none is wanted
+	wanted   *pace.Latch       // opens after the next round; nil if none is wanted
 	failure  error             // of the last round
 	reported map[string]string // by index, the last problem that was logged
 }
@@ -62,7 +62,7 @@ func (u *indexUpkeep) isRoundDue(t *untypedTable, now time.Time) bool {
 
 // start asks for a round that begins after the call, and returns a latch that opens when it has ended. The result is
 // nil if there can be none.
-func (u *indexUpkeep) start(t *untypedTable) *banyan.Latch {
+func (u *indexUpkeep) start(t *untypedTable) *pace.Latch {
 	d := databaseOf(t.db)
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -78,7 +78,7 @@ func (u *indexUpkeep) start(t *untypedTable) *banyan.Latch {
 		}()
 	}
 	if u.wanted == nil {
-		u.wanted = new(banyan.Latch)
+		u.wanted = new(pace.Latch)
 	}
 	return u.wanted
 }

@@ -5,20 +5,20 @@ package db
 import (
 	"sync"
 
-	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // changes lets any number of waiters hear that something has changed since they asked.
 type changes struct {
 	mu   sync.Mutex
-	next *banyan.Latch // nil: nobody waits
+	next *pace.Latch // nil: nobody waits
 }
 
-func (c *changes) wait() *banyan.Latch {
+func (c *changes) wait() *pace.Latch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.next == nil {
-		c.next = new(banyan.Latch)
+		c.next = new(pace.Latch)
 	}
 	return c.next
 }
@@ -35,4 +35,4 @@ func (c *changes) tell() {
 
 // Changes returns a latch that opens when this node next learns that the holder of any name has changed, including
 // when a node is declared down. To miss no change, call it before [Names.WhereIs]. The latch may open spuriously.
-func (n *Names) Changes() *banyan.Latch { return databaseOf(n.db).names.changes.wait() }
+func (n *Names) Changes() *pace.Latch { return databaseOf(n.db).names.changes.wait() }

@@ -16,8 +16,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -234,7 +234,7 @@ func TestLaterTasksTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := databaseOf(openOn(t, vfs.NewMem()))
 		var running, left atomic.Int64
-		quorum := new(banyan.Latch)
+		quorum := new(pace.Latch)
 		defer quorum.Open()
 		for range 100 {
 			left.Add(1)

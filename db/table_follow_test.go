@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -420,7 +421,7 @@ func TestSlowFollowerScans(t *testing.T) {
 		mustAdd(t, d, table, "gone")
 		mustAdd(t, d, table, "kept")
 		var calls []string
-		resume, done := new(banyan.Latch), errors.New("done")
+		resume, done := new(pace.Latch), errors.New("done")
 		result := make(chan error)
 		go func() {
 			result <- table.Follow(t.Context(), func(changes []Change[string, int]) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db/internal/twophase"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // mirror is a process that adds up a table after each notice, and at no other time.
@@ -165,7 +166,7 @@ func TestSubscribeOnExternalEngine(t *testing.T) {
 
 // gated is a server that handles notices only once its gate is open.
 type gated struct {
-	gate    *banyan.Latch
+	gate    *pace.Latch
 	notices *atomic.Int64
 }
 
@@ -181,7 +182,7 @@ func TestSubscribeMergesForSlowProcess(t *testing.T) {
 				node := banyantest.Cluster(t, banyantest.Nodes("a@sim")).Node("a@sim")
 				d := openOn(t, vfs.NewMem())
 				table := countsTable(t, d, "counts")
-				g := &gated{new(banyan.Latch), new(atomic.Int64)}
+				g := &gated{new(pace.Latch), new(atomic.Int64)}
 				stops := make(chan func(), 1)
 				pid := spawnSubscriber(t, node, kind, g, func(self *banyan.Self) { stops <- table.Subscribe(self) })
 				write := func(n int) (notices int64) {

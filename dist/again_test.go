@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // What an encoder writes does not depend on what it wrote before: signals of a few kinds in random order, each against a
@@ -18,18 +19,18 @@ func TestEncodersForget(t *testing.T) {
 	pids := []banyan.PID{{Node: "a@h", ID: 1, Creation: 7}, {Node: "a@h", ID: 2, Creation: 7}, {Node: "b@h", ID: 1, Creation: 9}, {}}
 	used := new(encoder)
 	for i := range 20000 {
-		s := &banyan.Signal{From: pids[rnd.IntN(4)], To: pids[rnd.IntN(3)]}
+		s := &transport.Signal{From: pids[rnd.IntN(4)], To: pids[rnd.IntN(3)]}
 		switch rnd.IntN(4) {
 		case 0:
-			s.Op, s.Name = banyan.OpSendName, []banyan.Atom{"x", "y"}[rnd.IntN(2)]
+			s.Op, s.Name = transport.OpSendName, []banyan.Atom{"x", "y"}[rnd.IntN(2)]
 		case 1:
-			s.Op = banyan.OpLink
+			s.Op = transport.OpLink
 		default:
-			s.Op = banyan.OpSend
+			s.Op = transport.OpSend
 		}
 		s.Body.Value = banyan.Atom([]string{"x", "y", "longer"}[rnd.IntN(3)])
 		if rnd.IntN(2) == 0 {
-			s.Body.Kind = banyan.BodyCast
+			s.Body.Kind = transport.BodyCast
 		}
 		plain := rnd.IntN(4) == 0
 		fresh := new(encoder)

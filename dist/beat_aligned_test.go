@@ -7,16 +7,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 func TestHeartbeatsAreAligned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ta, _, a, b, ab, ba := connected(t, newMemory(), noPoll)
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		pass(align.Heartbeat / 3)
 		if err := ta.Beat(align.Heartbeat); err != nil {
 			t.Fatal(err)
@@ -59,8 +59,8 @@ func TestHeartbeatsAreAligned(t *testing.T) {
 func TestBeaterAnswersMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ta, tb, a, b, ab, ba := connected(t, newMemory(), noPoll)
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		tb.stats.links.Add(50)
 		if err := tb.Beat(align.Heartbeat); err != nil {
 			t.Fatal(err)
@@ -81,8 +81,8 @@ func TestBeaterAnswersMessages(t *testing.T) {
 func TestAnswersAreNotAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ta, tb, _, _, ab, ba := connected(t, newMemory(), noPoll)
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		for _, tr := range []*Transport{ta, tb} {
 			tr.stats.links.Add(18)
 			if err := tr.Beat(align.Heartbeat); err != nil {

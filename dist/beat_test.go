@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Two friends that have nothing to say show life as often as they have promised; real traffic counts.
@@ -23,8 +23,8 @@ func TestBeats(t *testing.T) {
 		if l := tb.Links()[0]; l.Beat != 0 || l.Silent < 9*time.Second {
 			t.Fatalf("before the greeting: %+v", l)
 		}
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		pass(time.Second)
 		for range 200 {
 			pass(97 * time.Millisecond)

@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // tcpPair is two transports linked over loopback TCP; deliver is b's.
-func tcpPair(tb testing.TB, change func(*Config), deliver func(banyan.Peer, *banyan.Signal)) (a, b *fakePort, ab, ba banyan.Peer) {
+func tcpPair(tb testing.TB, change func(*Config), deliver func(transport.Peer, *transport.Signal)) (a, b *fakePort, ab, ba transport.Peer) {
 	tb.Helper()
 	names := newMemory()
 	set := func(c *Config) {
@@ -35,7 +35,7 @@ func tcpPair(tb testing.TB, change func(*Config), deliver func(banyan.Peer, *ban
 }
 
 // push sends, and waits for room when there is none.
-func push(tb testing.TB, p banyan.Peer, s *banyan.Signal) {
+func push(tb testing.TB, p transport.Peer, s *transport.Signal) {
 	for {
 		err := p.Send(s)
 		if err == nil {
@@ -51,7 +51,7 @@ func BenchmarkThroughput(b *testing.B) {
 			b.Run(fmt.Sprintf("%dB/%dto1", size, senders), func(b *testing.B) {
 				var got atomic.Int64
 				done := make(chan struct{})
-				pa, pb, ab, _ := tcpPair(b, nil, func(banyan.Peer, *banyan.Signal) {
+				pa, pb, ab, _ := tcpPair(b, nil, func(transport.Peer, *transport.Signal) {
 					if got.Add(1) == int64(b.N) {
 						close(done)
 					}
@@ -85,8 +85,8 @@ func BenchmarkRoundTrip(b *testing.B) {
 			var pa, pb *fakePort
 			pa, pb, ab, ba := tcpPair(b, func(c *Config) { c.PollTime = poll }, nil)
 			_ = ba
-			pb.deliver = func(p banyan.Peer, s *banyan.Signal) { p.Send(text(pb.pid(1), pa.pid(1), 1)) }
-			pa.deliver = func(banyan.Peer, *banyan.Signal) { back <- struct{}{} }
+			pb.deliver = func(p transport.Peer, s *transport.Signal) { p.Send(text(pb.pid(1), pa.pid(1), 1)) }
+			pa.deliver = func(transport.Peer, *transport.Signal) { back <- struct{}{} }
 			b.ResetTimer()
 			for range b.N {
 				ab.Send(text(pa.pid(1), pb.pid(1), 1))
@@ -101,14 +101,14 @@ func BenchmarkPingBesideBulk(b *testing.B) {
 	back := make(chan struct{}, 1)
 	var bytes atomic.Int64
 	pa, pb, ab, _ := tcpPair(b, nil, nil)
-	pb.deliver = func(p banyan.Peer, s *banyan.Signal) {
+	pb.deliver = func(p transport.Peer, s *transport.Signal) {
 		if v, ok := s.Body.Value.([]byte); ok {
 			bytes.Add(int64(len(v)))
 			return
 		}
 		p.Send(text(pb.pid(1), pa.pid(1), 1))
 	}
-	pa.deliver = func(banyan.Peer, *banyan.Signal) { back <- struct{}{} }
+	pa.deliver = func(transport.Peer, *transport.Signal) { back <- struct{}{} }
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	for i := range 5 {
@@ -152,7 +152,7 @@ func BenchmarkTLS(b *testing.B) {
 		b.Run(fmt.Sprintf("%dB", size), func(b *testing.B) {
 			var got atomic.Int64
 			done := make(chan struct{})
-			pa, pb, ab, _ := tcpPair(b, with(ca.good(b, "n", "127.0.0.1")), func(banyan.Peer, *banyan.Signal) {
+			pa, pb, ab, _ := tcpPair(b, with(ca.good(b, "n", "127.0.0.1")), func(transport.Peer, *transport.Signal) {
 				if got.Add(1) == int64(b.N) {
 					close(done)
 				}

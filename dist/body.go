@@ -12,12 +12,13 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/renamed"
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // body reads the message of a send. Calls, casts and replies are recognised by their first bytes and decoded without a
 // tree in between; deliver is false if nothing is left to deliver. An error means that the bytes are no term.
-func (r *receiver) body(s *banyan.Signal) (deliver bool, err error) {
-	if s.Op == banyan.OpSendName && s.Name == friendName {
+func (r *receiver) body(s *transport.Signal) (deliver bool, err error) {
+	if s.Op == transport.OpSendName && s.Name == friendName {
 		return false, r.word()
 	}
 	d := &r.dec
@@ -63,7 +64,7 @@ func (r *receiver) term() (any, error) {
 }
 
 // genCall reads {'$gen_call', {From, Tag}, Request} from the atom on, or {system, {From, Tag}, Request}.
-func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) {
+func (r *receiver) genCall(s *transport.Signal) (handled, deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	a, err := d.Atom()
 	if err == nil && a == hintedAtom && r.expectsHints(b) {
@@ -100,9 +101,9 @@ func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) 
 		}
 		ref, _ = tagTerm.(banyan.Reference)
 	}
-	b.Kind, b.From, b.Tag, b.TagTerm, b.Asks = banyan.BodyCall, from, ref, tagTerm, a == loadCall
+	b.Kind, b.From, b.Tag, b.TagTerm, b.Asks = transport.BodyCall, from, ref, tagTerm, a == loadCall
 	b.Stamp = string(stamp)
-	if a == genCall && s.Op == banyan.OpSendName && s.Name == netKernel {
+	if a == genCall && s.Op == transport.OpSendName && s.Name == netKernel {
 		done, err := r.netKernel(s)
 		return true, !done, err
 	}
@@ -114,7 +115,7 @@ func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) 
 }
 
 // timed reads the time that is left for a call, and the call after it.
-func (r *receiver) timed(s *banyan.Signal) (handled, deliver bool, err error) {
+func (r *receiver) timed(s *transport.Signal) (handled, deliver bool, err error) {
 	d := &r.dec
 	micros, err := d.Int()
 	if err != nil || micros <= 0 || d.Peek() != etf.KindTuple {
@@ -128,7 +129,7 @@ func (r *receiver) timed(s *banyan.Signal) (handled, deliver bool, err error) {
 }
 
 // carried reads the values of a message, and the call or cast after them.
-func (r *receiver) carried(s *banyan.Signal) (handled, deliver bool, err error) {
+func (r *receiver) carried(s *transport.Signal) (handled, deliver bool, err error) {
 	d := &r.dec
 	values, err := d.Bytes()
 	if err != nil || len(values) == 0 || d.Peek() != etf.KindTuple {
@@ -147,17 +148,17 @@ func (r *receiver) carried(s *banyan.Signal) (handled, deliver bool, err error) 
 }
 
 // genCast reads {'$gen_cast', Request} from the atom on.
-func (r *receiver) genCast(s *banyan.Signal) (handled, deliver bool, err error) {
+func (r *receiver) genCast(s *transport.Signal) (handled, deliver bool, err error) {
 	if a, err := r.dec.Atom(); err != nil || a != genCast {
 		return false, false, err
 	}
-	s.Body.Kind = banyan.BodyCast
+	s.Body.Kind = transport.BodyCast
 	deliver, err = r.request(s, false)
 	return true, deliver, err
 }
 
 // request reads what is asked or told: into its Go type if whom it is for has one for it.
-func (r *receiver) request(s *banyan.Signal, isCall bool) (deliver bool, err error) {
+func (r *receiver) request(s *transport.Signal, isCall bool) (deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	start := d.Pos()
 	mt, err := r.messageType(s, isCall)
@@ -165,7 +166,7 @@ func (r *receiver) request(s *banyan.Signal, isCall bool) (deliver bool, err err
 		return false, err
 	}
 	d.SetPos(start)
-	if mt == nil && s.Op == banyan.OpSendName && s.Name == term.Gateway { // it checks the keys of structs itself
+	if mt == nil && s.Op == transport.OpSendName && s.Name == term.Gateway { // it checks the keys of structs itself
 		b.Value, err = d.Term()
 		return true, err
 	}
@@ -194,18 +195,18 @@ func (r *receiver) request(s *banyan.Signal, isCall bool) (deliver bool, err err
 }
 
 // answer replies to a call without troubling whom it is for.
-func (r *receiver) answer(s *banyan.Signal, v any, err error) {
+func (r *receiver) answer(s *transport.Signal, v any, err error) {
 	b := &s.Body
-	reply := &banyan.Signal{Op: banyan.OpSend, To: b.From,
-		Body: banyan.Body{Kind: banyan.BodyReply, Tag: b.Tag, TagTerm: b.TagTerm, Value: v, Err: err}}
+	reply := &transport.Signal{Op: transport.OpSend, To: b.From,
+		Body: transport.Body{Kind: transport.BodyReply, Tag: b.Tag, TagTerm: b.TagTerm, Value: v, Err: err}}
 	if !b.Tag.IsZero() && b.TagTerm == nil { // this form names the node as the sender: see answered
-		reply.Op, reply.Ref = banyan.OpSendAlias, b.Tag
+		reply.Op, reply.Ref = transport.OpSendAlias, b.Tag
 	}
 	r.l.send(reply, false)
 }
 
 // messageType looks at the beginning of a request: an atom, a tuple that begins with one, or a map with '__struct__'.
-func (r *receiver) messageType(s *banyan.Signal, isCall bool) (*banyan.MessageType, error) {
+func (r *receiver) messageType(s *transport.Signal, isCall bool) (transport.MessageType, error) {
 	d := &r.dec
 	kind := d.Peek()
 	if kind != etf.KindAtom && kind != etf.KindTuple && kind != etf.KindMap {
@@ -241,14 +242,14 @@ func (r *receiver) messageType(s *banyan.Signal, isCall bool) (*banyan.MessageTy
 // lastType is the type of the last message, and for what it was found. One message is much like the next; and what a server
 // takes under a tag stays the same once it is registered.
 type lastType struct {
-	target *banyan.Target
+	target transport.Target
 	isCall bool
 	tag    etf.Atom
 	arity  int
-	found  *banyan.MessageType // not nil, else nothing is known here
+	found  transport.MessageType // not nil, else nothing is known here
 }
 
-func (l *lastType) lookup(target *banyan.Target, isCall bool, tag etf.Atom, arity int) *banyan.MessageType {
+func (l *lastType) lookup(target transport.Target, isCall bool, tag etf.Atom, arity int) transport.MessageType {
 	if l.found != nil && l.target == target && l.isCall == isCall && l.arity == arity && l.tag == tag {
 		return l.found
 	}

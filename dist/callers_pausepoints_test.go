@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -68,7 +69,7 @@ func callersStandStill(t *testing.T, seed uint64) {
 			}
 			var err error
 			if r.IntN(4) == 0 {
-				_, err = banyan.RunAt(ctx, "nb@h", "m", "f", nil)
+				_, err = friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "m", "f", nil)
 			} else {
 				_, err = banyan.Call(ctx, shop, echoText{"tea"}, banyan.Timeout(limit))
 			}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Callers run on the link's reader. One that does not wait for anything this package knows of, after its reply, keeps
@@ -94,7 +95,7 @@ func TestCallerDoesNotWaitForAFunction(t *testing.T) {
 		}
 		synctest.Wait()
 		run := func(name banyan.Atom) {
-			go banyan.RunAt(w.b.Context(t.Context()), "na@h", "m", name, nil)
+			go friend.Of[banyan.Node]().RunAt(w.b.Context(t.Context()), "na@h", "m", name, nil)
 			synctest.Wait()
 		}
 		run("pause") // the reader reads no more
@@ -132,7 +133,7 @@ func TestReaderGoesOnForItsCaller(t *testing.T) {
 		shop, ctx := banyan.At[*shop]("shop", "nb@h"), w.a.Context(context.Background())
 		for name, wait := range map[string]func() error{
 			"a context of its own": func() error { _, err := banyan.Call(w.a.Context(own), shop, echoText{"tea"}); return err },
-			"a function":           func() error { _, err := banyan.RunAt(ctx, "nb@h", "m", "f", nil); return err },
+			"a function":           func() error { _, err := friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "m", "f", nil); return err },
 			"a server that calls":  func() error { _, err := banyan.Call(ctx, agent, fetchTea{}); return err },
 		} {
 			for range 4 { // the first reply finds no seat

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/control"
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // recorded is one frame between two OTP 25 nodes.
@@ -63,12 +64,12 @@ type direction struct {
 }
 
 // opName is a word of the recording's name that must fit the operation.
-var opNames = map[banyan.Op]*regexp.Regexp{
-	banyan.OpSend: regexp.MustCompile(`SEND`), banyan.OpSendName: regexp.MustCompile(`REG_SEND`), banyan.OpSendAlias: regexp.MustCompile(`ALIAS_SEND`),
-	banyan.OpLink: regexp.MustCompile(`^LINK`), banyan.OpUnlink: regexp.MustCompile(`UNLINK_ID$`), banyan.OpUnlinkAck: regexp.MustCompile(`UNLINK_ID_ACK`),
-	banyan.OpExit: regexp.MustCompile(`EXIT(_TT)?$`), banyan.OpExit2: regexp.MustCompile(`EXIT2`), banyan.OpMonitor: regexp.MustCompile(`^MONITOR_P$`),
-	banyan.OpDemonitor: regexp.MustCompile(`DEMONITOR`), banyan.OpDown: regexp.MustCompile(`MONITOR_P_EXIT`), banyan.OpSpawn: regexp.MustCompile(`SPAWN_REQUEST`),
-	banyan.OpSpawnReply: regexp.MustCompile(`SPAWN_REPLY`), banyan.OpGroupLeader: regexp.MustCompile(`GROUP_LEADER`),
+var opNames = map[transport.Op]*regexp.Regexp{
+	transport.OpSend: regexp.MustCompile(`SEND`), transport.OpSendName: regexp.MustCompile(`REG_SEND`), transport.OpSendAlias: regexp.MustCompile(`ALIAS_SEND`),
+	transport.OpLink: regexp.MustCompile(`^LINK`), transport.OpUnlink: regexp.MustCompile(`UNLINK_ID$`), transport.OpUnlinkAck: regexp.MustCompile(`UNLINK_ID_ACK`),
+	transport.OpExit: regexp.MustCompile(`EXIT(_TT)?$`), transport.OpExit2: regexp.MustCompile(`EXIT2`), transport.OpMonitor: regexp.MustCompile(`^MONITOR_P$`),
+	transport.OpDemonitor: regexp.MustCompile(`DEMONITOR`), transport.OpDown: regexp.MustCompile(`MONITOR_P_EXIT`), transport.OpSpawn: regexp.MustCompile(`SPAWN_REQUEST`),
+	transport.OpSpawnReply: regexp.MustCompile(`SPAWN_REPLY`), transport.OpGroupLeader: regexp.MustCompile(`GROUP_LEADER`),
 }
 
 // TestRecordedFrames decodes every frame of every recording, encodes the signal again, and wants the same back.
@@ -79,7 +80,7 @@ func TestRecordedFrames(t *testing.T) {
 	}
 	dirs := map[key]*direction{}
 	frames, messages, cut := 0, 0, 0
-	seen := map[banyan.Op]int{}
+	seen := map[transport.Op]int{}
 	recordings(t, func(r recorded, body []byte) {
 		frames++
 		k := key{r.Scenario, r.Dir, r.Conn}
@@ -209,6 +210,6 @@ func sameMessage(a, b *control.Message) bool {
 			return false
 		}
 	}
-	x.Reason, y.Reason, x.Body, y.Body, x.Spawn, y.Spawn = nil, nil, banyan.Body{}, banyan.Body{}, nil, nil
+	x.Reason, y.Reason, x.Body, y.Body, x.Spawn, y.Spawn = nil, nil, transport.Body{}, transport.Body{}, nil, nil
 	return reflect.DeepEqual(x, y)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // attempt is one try to get a link to a node, shared by all who want it. It ends with a link, whichever side made it, or
@@ -72,7 +73,7 @@ var errYielded = errors.New("dist: the peer is calling us")
 
 // Peer returns the live link to a node, and connects when there is none. Calls for one node share one attempt; each
 // waits for as long as its own ctx allows.
-func (t *Transport) Peer(ctx context.Context, name banyan.Atom) (banyan.Peer, error) {
+func (t *Transport) Peer(ctx context.Context, name banyan.Atom) (transport.Peer, error) {
 	l, err := t.peer(ctx, name)
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/epmd"
 	"github.com/banyan-go/banyan/internal/simnet"
 )
 

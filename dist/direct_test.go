@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/socket"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // What a sender cannot write at once the writer writes, before everything else.
@@ -84,7 +85,7 @@ func TestWhoWrites(t *testing.T) {
 func TestWriteNowMakesRoom(t *testing.T) {
 	l, _ := idleLink(t, Config{LinkBuffer: 4 << 10})
 	from := banyan.PID{Node: "a@127.0.0.1", ID: 7, Creation: 1}
-	s := banyan.Signal{Op: banyan.OpSend, From: from, To: banyan.PID{Node: "b@127.0.0.1", ID: 7, Creation: 1}, Body: banyan.Body{Value: make([]byte, 1000)}}
+	s := transport.Signal{Op: transport.OpSend, From: from, To: banyan.PID{Node: "b@127.0.0.1", ID: 7, Creation: 1}, Body: transport.Body{Value: make([]byte, 1000)}}
 	s.Soon = true // they wait for Flush
 	var err error
 	for i := 0; i < 100 && err == nil; i++ {
@@ -170,8 +171,8 @@ func TestOutgoingBuffersAreUsedAgain(t *testing.T) {
 func TestNobodyWritesBeforeTheLinkRuns(t *testing.T) {
 	l, there := idleLink(t, Config{})
 	l = l.t.newLink(l.conn, peerOf(rawSide("b@127.0.0.1", "")))
-	s := banyan.Signal{Op: banyan.OpSend, From: banyan.PID{Node: "a@127.0.0.1", ID: 7, Creation: 1},
-		To: banyan.PID{Node: "b@127.0.0.1", ID: 7, Creation: 1}, Body: banyan.Body{Value: make([]byte, 1000)}}
+	s := transport.Signal{Op: transport.OpSend, From: banyan.PID{Node: "a@127.0.0.1", ID: 7, Creation: 1},
+		To: banyan.PID{Node: "b@127.0.0.1", ID: 7, Creation: 1}, Body: transport.Body{Value: make([]byte, 1000)}}
 	for range 2 * muchSmall / 1000 {
 		if err := l.Send(&s); err != nil {
 			t.Fatal(err)

@@ -12,7 +12,7 @@
 // All methods of Transport and of its connections are safe for concurrent use. A connection has three goroutines: a
 // writer, a reader and a timer. The transport has one that accepts, one per handshake, and one or two that keep the
 // name registered with epmd. Close stops them and waits for them. A connection's reader calls the runtime
-// (*banyan.Port), so its signals are delivered in order.
+// (transport.Port), so its signals are delivered in order.
 //
 // # Guarantees
 //

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Linked nodes hear that one drains, and so do those that link afterwards; when the link is gone it is forgotten.
@@ -36,9 +37,9 @@ func TestDrainingIsTold(t *testing.T) {
 		if m, err := receive[banyan.NodeDraining](self); err != nil || !m.On || !nc.Draining("na@h") {
 			return fmt.Errorf("%v, %w", m, err)
 		}
-		before := nc.NodesVersion()
+		before := friend.Of[banyan.Node]().NodesVersion(nc)
 		nc.Disconnect("na@h")
-		if _, err := receive[banyan.NodeDown](self); err != nil || nc.Draining("na@h") || nc.NodesVersion() == before {
+		if _, err := receive[banyan.NodeDown](self); err != nil || nc.Draining("na@h") || friend.Of[banyan.Node]().NodesVersion(nc) == before {
 			return fmt.Errorf("it drains for good: %w", err)
 		}
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // encoder encodes one signal.
@@ -94,7 +95,7 @@ func (p *encoderPool) tire() {
 
 // signal encodes s, with nobody as the sender if it has none, and returns the length of the control term. With plain the terms stand alone: no atom references, and
 // a version byte each. ours says that the peer is a Banyan node.
-func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, forms control.Forms) (ctl int, err error) {
+func (e *encoder) signal(nobody banyan.PID, s *transport.Signal, plain, ours bool, forms control.Forms) (ctl int, err error) {
 	e.enc.Banyan = ours
 	table := &e.table
 	e.table.Reset()
@@ -139,7 +140,7 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 }
 
 // body writes the message of a send as its kind wants it.
-func (e *encoder) body(s *banyan.Signal) error {
+func (e *encoder) body(s *transport.Signal) error {
 	b, enc := &s.Body, &e.enc
 	if b.Timeout > 0 {
 		enc.Tuple(3)
@@ -152,14 +153,14 @@ func (e *encoder) body(s *banyan.Signal) error {
 		enc.String(b.Carried)
 	}
 	switch b.Kind {
-	case banyan.BodyTerm:
-	case banyan.BodyCall, banyan.BodySystem:
+	case transport.BodyTerm:
+	case transport.BodyCall, transport.BodySystem:
 		from := b.From
 		if from.IsZero() {
 			from = s.From
 		}
 		enc.Tuple(3)
-		if b.Kind == banyan.BodySystem {
+		if b.Kind == transport.BodySystem {
 			enc.Atom(systemAtom)
 		} else if b.Stamp != "" {
 			enc.Atom(stampedCall)
@@ -178,10 +179,10 @@ func (e *encoder) body(s *banyan.Signal) error {
 		if err := e.tag(b); err != nil {
 			return err
 		}
-	case banyan.BodyCast:
+	case transport.BodyCast:
 		enc.Tuple(2)
 		enc.Atom(genCast)
-	case banyan.BodyReply:
+	case transport.BodyReply:
 		if b.Load.Known {
 			return e.loadedReply(b)
 		}
@@ -196,7 +197,7 @@ func (e *encoder) body(s *banyan.Signal) error {
 }
 
 // loadedReply is a reply of four elements, to a call that asked for the load.
-func (e *encoder) loadedReply(b *banyan.Body) error {
+func (e *encoder) loadedReply(b *transport.Body) error {
 	e.enc.Tuple(4)
 	if err := e.tag(b); err != nil {
 		return err
@@ -210,10 +211,10 @@ func (e *encoder) loadedReply(b *banyan.Body) error {
 }
 
 // value writes the message itself, or the error in place of a reply.
-func (e *encoder) value(b *banyan.Body) error {
+func (e *encoder) value(b *transport.Body) error {
 	enc := &e.enc
 	switch {
-	case b.Kind == banyan.BodyReply && b.Err != nil:
+	case b.Kind == transport.BodyReply && b.Err != nil:
 		e.hintClass(b.Err)
 		enc.Tuple(2)
 		enc.Atom("error")
@@ -230,7 +231,7 @@ func (e *encoder) value(b *banyan.Body) error {
 }
 
 // tag writes what tells one call from another: a foreign caller's term unchanged, else [alias | Tag], an improper list.
-func (e *encoder) tag(b *banyan.Body) error {
+func (e *encoder) tag(b *transport.Body) error {
 	if b.TagTerm != nil {
 		return e.enc.Term(b.TagTerm)
 	}

@@ -20,10 +20,11 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/epmd"
 	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // needErlang skips the test, loudly, where there is no Erlang; with BANYAN_REQUIRE=all it fails instead.
@@ -159,7 +160,7 @@ func goNode(t testing.TB, alive string, epmdPort int, change func(*Config)) (*Tr
 
 // echoing makes the port answer {From, M} with {echo, M}.
 func (f *fakePort) echoing(t testing.TB) {
-	f.deliver = func(p banyan.Peer, s *banyan.Signal) {
+	f.deliver = func(p transport.Peer, s *transport.Signal) {
 		v, ok := s.Body.Value.(etf.Tuple)
 		if !ok || len(v) != 2 {
 			f.events <- &event{what: "signal", peer: p, signal: *s}
@@ -242,14 +243,14 @@ func TestErlangTicks(t *testing.T) {
 }
 
 // pingErlang pings as net_adm does.
-func pingErlang(t testing.TB, g *fakePort, p banyan.Peer) {
+func pingErlang(t testing.TB, g *fakePort, p transport.Peer) {
 	t.Helper()
 	me, tag := g.pid(3), g.ref(77)
 	g.expect(tag, reflect.TypeFor[any]())
-	for _, s := range []banyan.Signal{
-		{Op: banyan.OpMonitor, From: me, Name: "net_kernel", Ref: tag},
-		{Op: banyan.OpSendName, From: me, Name: "net_kernel", Body: banyan.Body{Kind: banyan.BodyCall, From: me, Tag: tag, Value: etf.Tuple{etf.Atom("is_auth"), g.name}}},
-		{Op: banyan.OpDemonitor, From: me, Name: "net_kernel", Ref: tag},
+	for _, s := range []transport.Signal{
+		{Op: transport.OpMonitor, From: me, Name: "net_kernel", Ref: tag},
+		{Op: transport.OpSendName, From: me, Name: "net_kernel", Body: transport.Body{Kind: transport.BodyCall, From: me, Tag: tag, Value: etf.Tuple{etf.Atom("is_auth"), g.name}}},
+		{Op: transport.OpDemonitor, From: me, Name: "net_kernel", Ref: tag},
 	} {
 		if err := p.Send(&s); err != nil {
 			t.Fatal(err)
@@ -301,7 +302,7 @@ func TestErlangLargeMessages(t *testing.T) {
 	for k := range rounds {
 		for i := range uint32(senders) {
 			for j, body := range []any{big, etf.Atom("small")} {
-				s := &banyan.Signal{Op: banyan.OpSendName, From: g.pid(i), Name: "echo", Body: banyan.Body{Value: etf.Tuple{g.pid(i), etf.Tuple{int(i), 2*k + j, body}}}}
+				s := &transport.Signal{Op: transport.OpSendName, From: g.pid(i), Name: "echo", Body: transport.Body{Value: etf.Tuple{g.pid(i), etf.Tuple{int(i), 2*k + j, body}}}}
 				for {
 					err := p.Send(s)
 					if err == nil {
@@ -346,7 +347,7 @@ func TestErlangManyAtoms(t *testing.T) {
 			v = append(v, etf.Atom(fmt.Sprintf("atom_%d", (i*37+j*13)%7000)))
 		}
 		v = append(v, etf.Atom("gr\u00fc\u00df \u4e16"), i)
-		s := &banyan.Signal{Op: banyan.OpSendName, From: g.pid(1), Name: "echo", Body: banyan.Body{Value: etf.Tuple{g.pid(1), v}}}
+		s := &transport.Signal{Op: transport.OpSendName, From: g.pid(1), Name: "echo", Body: transport.Body{Value: etf.Tuple{g.pid(1), v}}}
 		if err := p.Send(s); err != nil {
 			t.Fatal(err)
 		}
@@ -399,41 +400,41 @@ func TestErlangLinksAndMonitors(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.next(t, "up")
-	send := func(s banyan.Signal) {
+	send := func(s transport.Signal) {
 		t.Helper()
 		if err := p.Send(&s); err != nil {
 			t.Fatal(err)
 		}
 	}
 	// Ours monitors theirs, by name; theirs dies of a term that Go has no word for.
-	send(banyan.Signal{Op: banyan.OpMonitor, From: g.pid(1), Name: "counter", Ref: g.ref(1)})
-	send(banyan.Signal{Op: banyan.OpSendName, From: g.pid(1), Name: "counter", Body: banyan.Body{Kind: banyan.BodyCast, Value: etf.Tuple{etf.Atom("add"), 5}}})
-	send(banyan.Signal{Op: banyan.OpSendName, From: g.pid(1), Name: "counter", Body: banyan.Body{Value: etf.Atom("stop")}})
+	send(transport.Signal{Op: transport.OpMonitor, From: g.pid(1), Name: "counter", Ref: g.ref(1)})
+	send(transport.Signal{Op: transport.OpSendName, From: g.pid(1), Name: "counter", Body: transport.Body{Kind: transport.BodyCast, Value: etf.Tuple{etf.Atom("add"), 5}}})
+	send(transport.Signal{Op: transport.OpSendName, From: g.pid(1), Name: "counter", Body: transport.Body{Value: etf.Atom("stop")}})
 	d := g.next(t, "signal").signal
 	var term *banyan.TermError
-	if d.Op != banyan.OpDown || d.Name != "counter" || d.Ref != g.ref(1) || !errors.As(d.Reason, &term) || !etf.Equal(term.Term, etf.Tuple{etf.Atom("stopped"), 5}) {
+	if d.Op != transport.OpDown || d.Name != "counter" || d.Ref != g.ref(1) || !errors.As(d.Reason, &term) || !etf.Equal(term.Term, etf.Tuple{etf.Atom("stopped"), 5}) {
 		t.Fatalf("%+v", d)
 	}
-	send(banyan.Signal{Op: banyan.OpMonitor, From: g.pid(1), Name: "nobody", Ref: g.ref(2)})
-	if d := g.next(t, "signal").signal; d.Op != banyan.OpDown || d.Reason != banyan.ErrNoProcess {
+	send(transport.Signal{Op: transport.OpMonitor, From: g.pid(1), Name: "nobody", Ref: g.ref(2)})
+	if d := g.next(t, "signal").signal; d.Op != transport.OpDown || d.Reason != banyan.ErrNoProcess {
 		t.Fatalf("%+v", d)
 	}
 	// Theirs links to ours, unlinks, links again; ours dies of a Go error.
 	e.eval(t, "P = self(), L = spawn(fun() -> process_flag(trap_exit, true), receive {go, Pid} -> link(Pid) end, unlink(Pid), link(Pid), receive X -> register(last, spawn(fun() -> receive {F, ask} -> F ! X end end)) end end), register(linker, L)")
-	send(banyan.Signal{Op: banyan.OpSendName, From: g.pid(9), Name: "linker", Body: banyan.Body{Value: etf.Tuple{etf.Atom("go"), g.pid(9)}}})
+	send(transport.Signal{Op: transport.OpSendName, From: g.pid(9), Name: "linker", Body: transport.Body{Value: etf.Tuple{etf.Atom("go"), g.pid(9)}}})
 	l := g.next(t, "signal").signal
-	if l.Op != banyan.OpLink || l.To != g.pid(9) {
+	if l.Op != transport.OpLink || l.To != g.pid(9) {
 		t.Fatalf("%+v", l)
 	}
 	u := g.next(t, "signal").signal
-	if u.Op != banyan.OpUnlink || u.ID == 0 || u.From != l.From {
+	if u.Op != transport.OpUnlink || u.ID == 0 || u.From != l.From {
 		t.Fatalf("%+v", u)
 	}
-	send(banyan.Signal{Op: banyan.OpUnlinkAck, From: u.To, To: u.From, ID: u.ID})
-	if l := g.next(t, "signal").signal; l.Op != banyan.OpLink {
+	send(transport.Signal{Op: transport.OpUnlinkAck, From: u.To, To: u.From, ID: u.ID})
+	if l := g.next(t, "signal").signal; l.Op != transport.OpLink {
 		t.Fatalf("%+v", l)
 	}
-	send(banyan.Signal{Op: banyan.OpExit, From: g.pid(9), To: l.From, Reason: fmt.Errorf("disk: %w", errors.New("full"))})
+	send(transport.Signal{Op: transport.OpExit, From: g.pid(9), To: l.From, Reason: fmt.Errorf("disk: %w", errors.New("full"))})
 	e.until(t, "is_pid(whereis(last))", "true")
 	if got := e.eval(t, "last ! {self(), ask}, receive {'EXIT', _, R} -> R end"); got != `{go_error,<<"disk: full">>}` {
 		t.Error(got)
@@ -443,7 +444,7 @@ func TestErlangLinksAndMonitors(t *testing.T) {
 		t.Error(got)
 	}
 	s := g.next(t, "signal").signal
-	if s.Op != banyan.OpSpawn || !s.Spawn.Link || !s.Spawn.Monitor || s.Spawn.Module != "m" || len(s.Spawn.Args) != 1 || s.Spawn.GroupLeader.Node != e.name {
+	if s.Op != transport.OpSpawn || !s.Spawn.Link || !s.Spawn.Monitor || s.Spawn.Module != "m" || len(s.Spawn.Args) != 1 || s.Spawn.GroupLeader.Node != e.name {
 		t.Errorf("%+v %+v", s, s.Spawn)
 	}
 }
@@ -511,7 +512,7 @@ func TestEpmdTakeOver(t *testing.T) {
 		t.Error(string(out), err)
 	}
 	bad := New(Config{Cookie: "x", Names: &EPMD{Port: port}})
-	if err := bad.start(t.Context(), newFakePort("go7@127.0.0.1")); !errors.Is(err, epmd.ErrNameTaken) {
+	if err := bad.Open(t.Context(), newFakePort("go7@127.0.0.1")); !errors.Is(err, epmd.ErrNameTaken) {
 		t.Error("a second go7:", err)
 	}
 }

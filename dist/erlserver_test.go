@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -106,7 +107,7 @@ func TestErlangServers(t *testing.T) {
 		}
 		mon := self.MonitorName("bus", e.name)
 		bus := etf.Atom("bus")
-		if _, err := banyan.RunAt(self, e.name, "gen_event", "stop", []any{bus}); err != nil {
+		if _, err := friend.Of[banyan.Node]().RunAt(self, e.name, "gen_event", "stop", []any{bus}); err != nil {
 			return err
 		}
 		d, err := receive[banyan.Down](self)

@@ -33,7 +33,7 @@ func TestShortCookieIsRefusedOnPublicAddress(t *testing.T) {
 		m := newMemory()
 		c.config.Cookie, c.config.Network, c.config.Names = "monster", m, m
 		tr := New(c.config)
-		err := tr.start(t.Context(), newFakePort(banyan.Atom("n@"+c.host)))
+		err := tr.Open(t.Context(), newFakePort(banyan.Atom("n@"+c.host)))
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "20 random letters") {
 			t.Errorf("%s at %q: %v", c.host, c.config.Listen, err)
 		}

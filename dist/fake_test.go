@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // memory is a Network and the Names of it, within the program.
@@ -129,8 +130,8 @@ func (m *memory) Lookup(_ context.Context, host, name string) (string, error) {
 // event is what a fakePort was told.
 type event struct {
 	what   string // up, down, signal, complete
-	peer   banyan.Peer
-	signal banyan.Signal
+	peer   transport.Peer
+	signal transport.Signal
 	err    error
 	value  any
 	load   banyan.Load
@@ -141,8 +142,8 @@ type event struct {
 type fakePort struct {
 	name     banyan.Atom
 	creation uint32
-	events   chan *event                           // of pointers, since there is room for many
-	deliver  func(p banyan.Peer, s *banyan.Signal) // if set, instead of events
+	events   chan *event                                 // of pointers, since there is room for many
+	deliver  func(p transport.Peer, s *transport.Signal) // if set, instead of events
 	log      *slog.Logger
 
 	mu      sync.Mutex
@@ -157,16 +158,16 @@ func newFakePortOf(name banyan.Atom, room int) *fakePort {
 		pending: make(map[banyan.Reference]reflect.Type)}
 }
 
-func (f *fakePort) Name() banyan.Atom { return f.name }
-func (f *fakePort) Creation() uint32  { return f.creation }
-func (f *fakePort) Up(p banyan.Peer)  { f.events <- &event{what: "up", peer: p} }
-func (f *fakePort) Down(p banyan.Peer, reason error) {
+func (f *fakePort) Name() banyan.Atom   { return f.name }
+func (f *fakePort) Creation() uint32    { return f.creation }
+func (f *fakePort) Up(p transport.Peer) { f.events <- &event{what: "up", peer: p} }
+func (f *fakePort) Down(p transport.Peer, reason error) {
 	f.events <- &event{what: "down", peer: p, err: reason}
 }
-func (f *fakePort) Target(*banyan.Signal) *banyan.Target             { return nil }
-func (f *fakePort) SpawnArgs(*banyan.SpawnRequest) *banyan.SpawnArgs { return nil }
-func (f *fakePort) Logger() *slog.Logger                             { return f.log }
-func (f *fakePort) Deliver(p banyan.Peer, s *banyan.Signal) {
+func (f *fakePort) Target(*transport.Signal) transport.Target             { return nil }
+func (f *fakePort) SpawnArgs(*transport.SpawnRequest) transport.SpawnArgs { return nil }
+func (f *fakePort) Logger() *slog.Logger                                  { return f.log }
+func (f *fakePort) Deliver(p transport.Peer, s *transport.Signal) {
 	if f.deliver != nil {
 		f.deliver(p, s)
 		return
@@ -181,15 +182,15 @@ func (f *fakePort) expect(tag banyan.Reference, typ reflect.Type) {
 	f.pending[tag] = typ
 }
 
-func (f *fakePort) PendingReply(ref banyan.Reference) (banyan.ReplyType, bool) {
+func (f *fakePort) PendingReply(ref banyan.Reference) (transport.ReplyType, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	typ, ok := f.pending[ref]
 	delete(f.pending, ref)
-	return banyan.ReplyType{Type: typ}, ok
+	return transport.ReplyType{Type: typ}, ok
 }
 
-func (f *fakePort) Complete(rt banyan.ReplyType, v any, err error) {
+func (f *fakePort) Complete(rt transport.ReplyType, v any, err error) {
 	f.events <- &event{what: "complete", value: v, err: err, load: rt.Load, answer: rt.Answer}
 }
 
@@ -244,7 +245,7 @@ func beginOn(t testing.TB, m *memory, p *fakePort, change func(*Config)) *Transp
 		change(&cfg)
 	}
 	tr := New(cfg)
-	if err := tr.start(t.Context(), p); err != nil {
+	if err := tr.Open(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -258,7 +259,7 @@ func beginOn(t testing.TB, m *memory, p *fakePort, change func(*Config)) *Transp
 }
 
 // connected makes two nodes with a link.
-func connected(t testing.TB, m *memory, change func(*Config)) (ta, tb *Transport, a, b *fakePort, ab, ba banyan.Peer) {
+func connected(t testing.TB, m *memory, change func(*Config)) (ta, tb *Transport, a, b *fakePort, ab, ba transport.Peer) {
 	t.Helper()
 	ta, a = begin(t, m, "a@h", change)
 	tb, b = begin(t, m, "b@h", change)
@@ -271,6 +272,6 @@ func connected(t testing.TB, m *memory, change func(*Config)) (ta, tb *Transport
 	return
 }
 
-func text(from, to banyan.PID, v any) *banyan.Signal {
-	return &banyan.Signal{Op: banyan.OpSend, From: from, To: to, Body: banyan.Body{Value: v}}
+func text(from, to banyan.PID, v any) *transport.Signal {
+	return &transport.Signal{Op: transport.OpSend, From: from, To: to, Body: transport.Body{Value: v}}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/control"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // ofErlang is what every Erlang node can do, and each Banyan node. C nodes (the library ei, and erl_call) cannot.
@@ -25,20 +26,20 @@ var errNotAble = errors.New("dist: not supported by the peer, which is not a ful
 
 // withoutFlags reports whether a signal may go to a peer that lacks flags. A C node takes the first message that
 // comes for the answer to its own, so it is not greeted.
-func (l *link) withoutFlags(s *banyan.Signal) (send bool, err error) {
+func (l *link) withoutFlags(s *transport.Signal) (send bool, err error) {
 	need := handshake.Flags(0)
 	switch s.Op {
-	case banyan.OpSendName:
+	case transport.OpSendName:
 		return s.Name != kernelName, nil
-	case banyan.OpMonitor, banyan.OpDemonitor:
+	case transport.OpMonitor, transport.OpDemonitor:
 		need = handshake.DistMonitor
 		if s.Name != "" {
 			need |= handshake.DistMonitorName
 		}
 		return l.flags.Has(need), nil // the end of the link will tell
-	case banyan.OpSpawn:
+	case transport.OpSpawn:
 		need = handshake.Spawn
-	case banyan.OpSendAlias:
+	case transport.OpSendAlias:
 		need = handshake.Alias
 	}
 	if !l.flags.Has(need) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -104,19 +105,19 @@ func TestExportedFunctions(t *testing.T) {
 		return err
 	})
 	ctx := na.Context(t.Context())
-	reason, err := banyan.RunAt(ctx, "nb@h", "jobs", "sum", []any{1, 2})
+	reason, err := friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "jobs", "sum", []any{1, 2})
 	var term *banyan.TermError
 	if err != nil || !errors.As(reason, &term) || !etf.Equal(term.Term, etf.Tuple{etf.Atom("sum"), 3}) {
 		t.Error(reason, err)
 	}
 	var undef *banyan.UndefinedError
-	if reason, err = banyan.RunAt(ctx, "nb@h", "jobs", "sum", []any{1}); err != nil || !errors.As(reason, &term) && !errors.As(reason, &undef) {
+	if reason, err = friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "jobs", "sum", []any{1}); err != nil || !errors.As(reason, &term) && !errors.As(reason, &undef) {
 		t.Error(reason, err)
 	}
-	if _, err := banyan.RunAt(banyan.Within(ctx, 20*time.Millisecond), "nb@h", "jobs", "wait", nil); !errors.Is(err, banyan.ErrTimeout) {
+	if _, err := friend.Of[banyan.Node]().RunAt(banyan.Within(ctx, 20*time.Millisecond), "nb@h", "jobs", "wait", nil); !errors.Is(err, banyan.ErrTimeout) {
 		t.Error(err)
 	}
-	if _, err := banyan.RunAt(ctx, "nx@h", "jobs", "wait", nil); !errors.Is(err, banyan.ErrNoConnection) {
+	if _, err := friend.Of[banyan.Node]().RunAt(ctx, "nx@h", "jobs", "wait", nil); !errors.Is(err, banyan.ErrNoConnection) {
 		t.Error(err)
 	}
 	process(t, na, func(self *banyan.Self) error {
@@ -170,7 +171,7 @@ func TestForeignErlang(t *testing.T) {
 		t.Error(v)
 	}
 	ctx := n.Context(t.Context())
-	reason, err := banyan.RunAt(ctx, e.name, "erlang", "exit", []any{etf.Tuple{etf.Atom("result"), 42}})
+	reason, err := friend.Of[banyan.Node]().RunAt(ctx, e.name, "erlang", "exit", []any{etf.Tuple{etf.Atom("result"), 42}})
 	var term *banyan.TermError
 	if err != nil || !errors.As(reason, &term) || !etf.Equal(term.Term, etf.Tuple{etf.Atom("result"), 42}) {
 		t.Error(reason, err)
@@ -198,7 +199,7 @@ func TestTooLargeAnswers(t *testing.T) {
 	}
 	ctx := na.Context(t.Context())
 	var remote *banyan.RemoteError
-	if reason, err := banyan.RunAt(ctx, "nb@h", "jobs", "much", nil); err != nil || !errors.As(reason, &remote) {
+	if reason, err := friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "jobs", "much", nil); err != nil || !errors.As(reason, &remote) {
 		t.Errorf("%.100v %v", reason, err)
 	}
 	v, err := banyan.Call(ctx, banyan.At[banyan.Foreign]("swollen", "nb@h"), banyan.Ask[[]byte]{Term: etf.Atom("all")})

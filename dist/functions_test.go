@@ -12,6 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // jobs starts two nodes, the second with functions: sum, hold (until release is closed), exit, crash, back (asks the first node
@@ -29,7 +31,7 @@ func jobs(t *testing.T) (na, nb *banyan.Node, release chan struct{}) {
 	nb.Export("jobs", "exit", 0, func(*banyan.Self, []any) error { runtime.Goexit(); return nil })
 	nb.Export("jobs", "crash", 0, func(*banyan.Self, []any) error { panic("as it should") })
 	nb.Export("jobs", "back", 2, func(self *banyan.Self, a []any) error {
-		r, err := banyan.RunAt(self, "na@h", "jobs", "sum", a)
+		r, err := friend.Of[banyan.Node]().RunAt(self, "na@h", "jobs", "sum", a)
 		return errors.Join(r, err)
 	})
 	nb.Export("jobs", "talk", 1, func(self *banyan.Self, a []any) error {
@@ -52,7 +54,7 @@ func jobs(t *testing.T) (na, nb *banyan.Node, release chan struct{}) {
 
 // runJob runs one and returns its answer.
 func runJob(ctx context.Context, name banyan.Atom, args ...any) (any, error) {
-	reason, err := banyan.RunAt(ctx, "nb@h", "jobs", name, args)
+	reason, err := friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "jobs", name, args)
 	if err != nil {
 		return nil, err
 	}
@@ -191,7 +193,7 @@ func TestSoon(t *testing.T) {
 	l := tr.newLink(holdConn{}, peerOf(rawSide("b@127.0.0.1", "")))
 	from, to := banyan.PID{Node: p.name, ID: 2}, banyan.PID{Node: "b@127.0.0.1", ID: 2}
 	send := func(soon bool) {
-		if err := l.Send(&banyan.Signal{Op: banyan.OpSend, From: from, To: to, Body: banyan.Body{Value: 1}, Soon: soon}); err != nil {
+		if err := l.Send(&transport.Signal{Op: transport.OpSend, From: from, To: to, Body: transport.Body{Value: 1}, Soon: soon}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -221,7 +223,7 @@ func TestFunctionsThatLockTheirThread(t *testing.T) {
 	nb.Export("jobs", "lockexit", 0, func(*banyan.Self, []any) error { runtime.LockOSThread(); runtime.Goexit(); return nil })
 	nb.Export("jobs", "lockwait", 0, func(self *banyan.Self, _ []any) error {
 		runtime.LockOSThread()
-		_, err := banyan.RunAt(self, "na@h", "jobs", "sum", []any{1, 2})
+		_, err := friend.Of[banyan.Node]().RunAt(self, "na@h", "jobs", "sum", []any{1, 2})
 		return err
 	})
 	if _, err := banyan.Spawn(nb, newShop, banyan.Name("shop")); err != nil {
@@ -233,7 +235,7 @@ func TestFunctionsThatLockTheirThread(t *testing.T) {
 				if _, err := banyan.Call(self, banyan.At[*shop]("shop", "nb@h"), echoText{"tea"}); err != nil {
 					return err
 				}
-				if _, err := banyan.RunAt(self, "nb@h", "jobs", name, nil); err != nil {
+				if _, err := friend.Of[banyan.Node]().RunAt(self, "nb@h", "jobs", name, nil); err != nil {
 					return fmt.Errorf("%s: %w", name, err)
 				}
 			}

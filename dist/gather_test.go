@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // riddle takes as long to decode as the test wants, and cannot be decoded with a negative number.
@@ -49,14 +50,14 @@ type oneRead struct {
 	got    *ledger
 }
 
-func (o *oneRead) send(t *testing.T, from uint32, op banyan.Op, message any) {
+func (o *oneRead) send(t *testing.T, from uint32, op transport.Op, message any) {
 	t.Helper()
-	s := banyan.Signal{Op: op, To: o.server}
-	if op == banyan.OpDown {
+	s := transport.Signal{Op: op, To: o.server}
+	if op == transport.OpDown {
 		s.Name, s.Ref = "watched", banyan.Reference{Node: "y@h", Creation: 1, Len: 3}
 	} else {
 		s.From = banyan.PID{Node: "x@h", ID: from, Creation: 5}
-		s.Body = banyan.Body{Kind: banyan.BodyCast, Value: message}
+		s.Body = transport.Body{Kind: transport.BodyCast, Value: message}
 	}
 	if err := o.sender.Send(&s); err != nil {
 		t.Fatal(err)
@@ -80,14 +81,14 @@ func gathering(t *testing.T, f func(o *oneRead)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		port := tr.port.(*banyan.Port)
+		port := tr.port.(transport.Port)
 		l := tr.newLink(holdConn{}, peerOf(rawSide("x@h", "")))
 		port.Up(l)
 		defer port.Down(l, banyan.ErrNoConnection)
 		x := New(Config{})
 		x.cfg, x.name, x.port = x.cfg.withDefaults(), "x@h", newFakePort("x@h")
 		o := &oneRead{newReader(l), x.newLink(holdConn{}, peerOf(rawSide("y@h", ""))), server.PID(), got}
-		o.turns = port.NewTurns(func() {})
+		o.turns = port.(transport.Turner).NewTurns(func() {})
 		defer func() { o.turns.Close() }()
 		f(o)
 	})
@@ -103,8 +104,8 @@ func TestGatheredMessagesWaitForNoSlowOne(t *testing.T) {
 			for i := range slow {
 				o.behind = append(o.behind, &slowMessage{from: banyan.PID{Node: "x@h", ID: uint32(100 + i)}, state: leftBehind})
 			}
-			o.send(t, 7, banyan.OpSend, stroked(1))
-			o.send(t, 8, banyan.OpSend, etf.Tuple{etf.Atom("alike_riddle"), 2, 5})
+			o.send(t, 7, transport.OpSend, stroked(1))
+			o.send(t, 8, transport.OpSend, etf.Tuple{etf.Atom("alike_riddle"), 2, 5})
 			done := make(chan error)
 			go func() {
 				_, err := o.frames(o.sender.q.small)
@@ -133,8 +134,8 @@ func TestGatheredMessagesAreNotOvertaken(t *testing.T) {
 	gathering(t, func(o *oneRead) {
 		m := &slowMessage{from: banyan.PID{Node: "x@h", ID: 100}, state: leftBehind}
 		o.behind = append(o.behind, m)
-		o.send(t, 7, banyan.OpSend, stroked(1))
-		o.send(t, 0, banyan.OpDown, nil)
+		o.send(t, 7, transport.OpSend, stroked(1))
+		o.send(t, 0, transport.OpDown, nil)
 		if _, err := o.frames(o.sender.q.small); err != nil {
 			t.Fatal(err)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
 	"github.com/banyan-go/banyan/internal/renamed"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // hintedAtom begins {Atom, Hints, Message} between Banyan nodes, where Message is any other form. See package hint.
@@ -19,7 +20,7 @@ const hintedAtom banyan.Atom = "$banyan_hinted"
 
 // hintedBody is body for a peer that takes hints. Whether there are any is known only afterwards, so the wrapper is
 // inserted then.
-func (e *encoder) hintedBody(s *banyan.Signal) error {
+func (e *encoder) hintedBody(s *transport.Signal) error {
 	enc := &e.enc
 	start := len(enc.Bytes())
 	e.hints.Reset(start)
@@ -109,7 +110,7 @@ func (r *receiver) classified(err error, at int) error {
 }
 
 // hintedBody reads the hints of a message, and the message after them.
-func (r *receiver) hintedBody(s *banyan.Signal) (deliver bool, err error) {
+func (r *receiver) hintedBody(s *transport.Signal) (deliver bool, err error) {
 	d := &r.dec
 	list, err := d.Bytes()
 	if err == nil {
@@ -128,16 +129,16 @@ func (r *receiver) hintedBody(s *banyan.Signal) (deliver bool, err error) {
 }
 
 // expectsHints reports whether hints can follow hintedAtom here: it is the outermost wrapper, and from a Banyan node.
-func (r *receiver) expectsHints(b *banyan.Body) bool {
+func (r *receiver) expectsHints(b *transport.Body) bool {
 	return !r.hinted && b.Timeout == 0 && b.Carried == "" && r.l.friend.Load() && r.dec.Peek() == etf.KindBinary
 }
 
 // generic reads a message of no known type into s. deliver is false if the term is valid only with its hints, as a NaN
 // is: that must not close the connection.
-func (r *receiver) generic(s *banyan.Signal) (deliver bool, err error) {
+func (r *receiver) generic(s *transport.Signal) (deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	start := d.Pos()
-	if r.hinted && b.Nobody && b.Kind == banyan.BodyCast && s.Op == banyan.OpSend {
+	if r.hinted && b.Nobody && b.Kind == transport.BodyCast && s.Op == transport.OpSend {
 		b.TagTerm = friend.Of[etf.Encoder]().Defer(d) // a cast has no tag; package place may know the type, and forward the cast
 	}
 	b.Value, err = r.term()
@@ -156,7 +157,7 @@ func (r *receiver) generic(s *banyan.Signal) (deliver bool, err error) {
 		return false, err
 	}
 	r.l.t.stats.undecodable.Add(1)
-	if b.Kind == banyan.BodyCall {
+	if b.Kind == transport.BodyCall {
 		r.answer(s, nil, fmt.Errorf("%w: %w", banyan.ErrNotUnderstood, err))
 		return false, nil
 	}

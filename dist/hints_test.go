@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 type freeForm struct{ V any }
@@ -22,8 +23,8 @@ func TestOnlyBanyanPeersGetHints(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			_, _, a, b, ab, ba := connected(t, newMemory(), noPoll)
 			if greeted {
-				ab.(banyan.Friend).Agreed(protocol.Version)
-				ba.(banyan.Friend).Agreed(protocol.Version)
+				ab.(transport.Friend).Agreed(protocol.Version)
+				ba.(transport.Friend).Agreed(protocol.Version)
 			}
 			if err := ab.Send(text(a.pid(5), b.pid(5), sent)); err != nil {
 				t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // framed puts a length before body.
@@ -245,15 +246,15 @@ func TestOddFrames(t *testing.T) {
 		}
 	}
 	for _, want := range []struct {
-		op     banyan.Op
+		op     transport.Op
 		reason error
-	}{{banyan.OpExit, banyan.ErrKilled}, {banyan.OpExit2, banyan.ErrKill}, {banyan.OpExit2, banyan.ErrKill}, {banyan.OpExit2, banyan.ErrKill},
-		{banyan.OpDown, banyan.ErrNoProcess}, {banyan.OpSpawn, nil}, {banyan.OpSpawnReply, nil}} {
+	}{{transport.OpExit, banyan.ErrKilled}, {transport.OpExit2, banyan.ErrKill}, {transport.OpExit2, banyan.ErrKill}, {transport.OpExit2, banyan.ErrKill},
+		{transport.OpDown, banyan.ErrNoProcess}, {transport.OpSpawn, nil}, {transport.OpSpawnReply, nil}} {
 		s := b.next(t, "signal").signal
 		if s.Op != want.op || s.Reason != want.reason {
 			t.Errorf("%+v, want %+v", s, want)
 		}
-		if s.Op == banyan.OpSpawn && (!s.Spawn.Link || !s.Spawn.Monitor || len(s.Spawn.Args) != 2) {
+		if s.Op == transport.OpSpawn && (!s.Spawn.Link || !s.Spawn.Monitor || len(s.Spawn.Args) != 2) {
 			t.Errorf("%+v", s.Spawn)
 		}
 	}
@@ -300,7 +301,7 @@ func FuzzReceiver(f *testing.F) {
 	})
 	f.Fuzz(func(t *testing.T, one, two []byte) {
 		p := newFakePortOf("b@127.0.0.1", 10) // a large channel would be most of the time
-		p.deliver = func(banyan.Peer, *banyan.Signal) {}
+		p.deliver = func(transport.Peer, *transport.Signal) {}
 		tr := New(Config{})
 		tr.cfg = tr.cfg.withDefaults()
 		tr.name, tr.port = p.name, p

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // Keep holds a link to a node until Forget or Close: it connects at once and, whenever that fails or the link is lost, again
@@ -57,7 +58,7 @@ func (t *Transport) Forget(node banyan.Atom) {
 
 // keep is the keeper of one node.
 func (t *Transport) keep(ctx context.Context, node banyan.Atom) {
-	b := backoff{least: t.cfg.RetryMin, most: t.cfg.RetryMax, chance: rand.Float64}
+	b := redialPauses{least: t.cfg.RetryMin, most: t.cfg.RetryMax, chance: rand.Float64}
 	for reported := map[string]bool{}; ctx.Err() == nil; {
 		l, err := t.peer(ctx, node)
 		if err == nil {
@@ -93,8 +94,8 @@ func failureKind(err error) string {
 	return "unreachable"
 }
 
-// backoff is the pauses between attempts.
-type backoff struct {
+// redialPauses is the pauses between attempts.
+type redialPauses struct {
 	least, most time.Duration
 	chance      func() float64 // in [0, 1)
 
@@ -102,13 +103,13 @@ type backoff struct {
 }
 
 // next is the next pause: twice the last one, less up to a half.
-func (b *backoff) next() time.Duration {
-	b.pause = min(max(2*b.pause, b.least), b.most)
+func (b *redialPauses) next() time.Duration {
+	b.pause = backoff.Next(b.pause, b.least, b.most)
 	return b.pause - time.Duration(b.chance()*float64(b.pause)/2)
 }
 
 // lived begins again after a link that lasted longer than the pause before it. One that is lost at once is no better than none.
-func (b *backoff) lived(d time.Duration) {
+func (b *redialPauses) lived(d time.Duration) {
 	if d >= b.pause {
 		b.pause = 0
 	}

@@ -13,7 +13,7 @@ import (
 
 func TestBackoff(t *testing.T) {
 	chance := 0.0
-	b := backoff{least: time.Second, most: 20 * time.Second, chance: func() float64 { return chance }}
+	b := redialPauses{least: time.Second, most: 20 * time.Second, chance: func() float64 { return chance }}
 	for _, want := range []time.Duration{1, 2, 4, 8, 16, 20, 20} {
 		if got := b.next(); got != want*time.Second {
 			t.Fatalf("%v, want %v s", got, want)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // gatedConn writes only while its gate is open.
@@ -49,7 +50,7 @@ func stalled(t *testing.T, f func(l *stalledLink)) {
 	})
 }
 
-func (l *stalledLink) put(s *banyan.Signal) {
+func (l *stalledLink) put(s *transport.Signal) {
 	l.t.Helper()
 	if err := l.Send(s); err != nil {
 		l.t.Error(err)
@@ -70,9 +71,9 @@ func (l *stalledLink) arrivals(want ...any) {
 	var got []any
 	for range want {
 		switch s := l.b.next(l.t, "signal").signal; s.Op {
-		case banyan.OpExit2:
+		case transport.OpExit2:
 			got = append(got, "exit")
-		case banyan.OpSpawn:
+		case transport.OpSpawn:
 			got = append(got, "spawn")
 		default:
 			got = append(got, len(s.Body.Value.([]byte)))
@@ -116,9 +117,9 @@ func TestSignalsKeepToTheLaneOfTheirGoroutine(t *testing.T) {
 		l.Agreed(protocol.Version)
 		l.binary(laneBig)
 		from := l.a.pid(outsider)
-		l.put(&banyan.Signal{Op: banyan.OpExit2, From: from, To: l.b.pid(1), Reason: banyan.ErrShutdown})
-		l.put(&banyan.Signal{Op: banyan.OpSpawn, From: from, Ref: l.a.ref(1),
-			Spawn: &banyan.SpawnRequest{Module: "m", Function: "f", GroupLeader: from}})
+		l.put(&transport.Signal{Op: transport.OpExit2, From: from, To: l.b.pid(1), Reason: banyan.ErrShutdown})
+		l.put(&transport.Signal{Op: transport.OpSpawn, From: from, Ref: l.a.ref(1),
+			Spawn: &transport.SpawnRequest{Module: "m", Function: "f", GroupLeader: from}})
 		l.arrivals(laneBig, "exit", "spawn")
 	})
 }
@@ -128,11 +129,11 @@ func TestSlowMessageBeforeLanesBegin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lastingGate = make(chan struct{})
 		_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		tag := a.ref(1)
 		a.expect(tag, reflect.TypeFor[lasting]())
-		ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(outsider), To: a.pid(1),
-			Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: 1}})
+		ba.Send(&transport.Signal{Op: transport.OpSend, From: b.pid(outsider), To: a.pid(1),
+			Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: 1}})
 		ba.Send(text(b.pid(outsider), a.pid(1), make([]byte, laneLarge)))
 		<-time.After(time.Second)
 		close(lastingGate)
@@ -158,12 +159,12 @@ func TestSlowMessagesWhenLanesEnd(t *testing.T) {
 			for i := range slow {
 				tag := a.ref(uint32(i))
 				a.expect(tag, reflect.TypeFor[lasting]())
-				ba.Send(&banyan.Signal{Op: banyan.OpSend, From: inLane(1 + i), To: a.pid(1),
-					Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: i}})
+				ba.Send(&transport.Signal{Op: transport.OpSend, From: inLane(1 + i), To: a.pid(1),
+					Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: i}})
 				want = append(want, "slow")
 			}
 			// A monitor never has a lane, so it does not say that lanes have ended.
-			ba.Send(&banyan.Signal{Op: banyan.OpMonitor, From: inLane(0), To: a.pid(1), Ref: b.ref(1)})
+			ba.Send(&transport.Signal{Op: transport.OpMonitor, From: inLane(0), To: a.pid(1), Ref: b.ref(1)})
 			ba.Send(text(inLane(9), a.pid(1), "passes"))
 			a.next(t, "signal")
 			a.next(t, "signal")

@@ -9,8 +9,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Large binaries arrive as they were sent, whatever buffers are used again meanwhile at either end, and what a receiver
@@ -94,7 +94,7 @@ func TestLargeMessagesKeepTheirOrder(t *testing.T) {
 	sides := []struct {
 		*fakePort
 		peer *fakePort
-		link banyan.Peer
+		link transport.Peer
 	}{{a, b, ab}, {b, a, ba}}
 	const senders, each = 3, 24
 	source := newUpload(1, 6<<20)

@@ -18,7 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 )
 
-// link is one connection after its handshake; it implements banyan.Peer. Three goroutines work on it: the writer, the
+// link is one connection after its handshake; it implements transport.Peer. Three goroutines work on it: the writer, the
 // reader, which also reports the end, and the clock. They end when the link has failed.
 type link struct {
 	t        *Transport

@@ -8,6 +8,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // What the links of two Banyan nodes say to each other beside Erlang's protocol: messages to a name that no process has. An Erlang
@@ -39,7 +40,7 @@ func (l *link) MayGreet() bool { return !l.simple }
 
 // tell sends a word to the peer's link.
 func (l *link) tell(word ...any) error {
-	return l.send(&banyan.Signal{Op: banyan.OpSendName, From: l.t.nobody, Name: friendName, Body: banyan.Body{Value: etf.Tuple(word)}}, false)
+	return l.send(&transport.Signal{Op: transport.OpSendName, From: l.t.nobody, Name: friendName, Body: transport.Body{Value: etf.Tuple(word)}}, false)
 }
 
 // word is one that the peer has sent. What is not understood is passed over: the peer may be newer.

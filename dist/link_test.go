@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Every operation arrives as it was sent.
@@ -30,28 +31,28 @@ func TestSignals(t *testing.T) {
 	}
 	pa, pb, ref := a.pid(7), b.pid(math.MaxUint32), a.ref(5)
 	term := &banyan.TermError{Term: etf.Tuple{etf.Atom("badmatch"), 1}}
-	for _, s := range []banyan.Signal{
-		{Op: banyan.OpSend, From: pa, To: pb, Body: banyan.Body{Value: etf.Tuple{etf.Atom("hi"), 1}}},
-		{Op: banyan.OpSend, To: pb, Body: banyan.Body{Value: 5}},
-		{Op: banyan.OpSendName, From: pa, Name: "stock", Body: banyan.Body{Value: []byte("x")}},
-		{Op: banyan.OpSendAlias, From: pa, Ref: b.ref(8), Body: banyan.Body{Value: etf.List{1, 2}}},
-		{Op: banyan.OpLink, From: pa, To: pb},
-		{Op: banyan.OpUnlink, From: pa, To: pb, ID: math.MaxUint64},
-		{Op: banyan.OpUnlinkAck, From: pa, To: pb, ID: 1},
-		{Op: banyan.OpExit, From: pa, To: pb, Reason: banyan.ErrKilled},
-		{Op: banyan.OpExit, From: pa, To: pb, Reason: term},
-		{Op: banyan.OpExit2, From: pa, To: pb, Reason: banyan.ErrKill},
-		{Op: banyan.OpMonitor, From: pa, To: pb, Ref: ref},
-		{Op: banyan.OpMonitor, From: pa, Name: "stock", Ref: ref},
-		{Op: banyan.OpDemonitor, From: pa, Name: "stock", Ref: ref},
-		{Op: banyan.OpDemonitor, From: pa, To: pb, Ref: ref},
-		{Op: banyan.OpDown, From: pa, To: pb, Ref: ref, Reason: banyan.ErrNoProcess},
-		{Op: banyan.OpDown, Name: "stock", To: pb, Ref: ref, Reason: banyan.ErrShutdown},
-		{Op: banyan.OpSpawn, From: pa, Ref: ref, Spawn: &banyan.SpawnRequest{GroupLeader: pa, Module: "m", Function: "f", Args: []any{1, etf.Atom("x")}, Link: true, Monitor: true}},
-		{Op: banyan.OpSpawn, From: pa, Ref: ref, Spawn: &banyan.SpawnRequest{GroupLeader: pa, Module: "m", Function: "f", Args: []any{1, 2}}},
-		{Op: banyan.OpSpawnReply, Ref: ref, To: pb, Linked: true, Monitored: true, From: pa},
-		{Op: banyan.OpSpawnReply, Ref: ref, To: pb, Err: "notsup"},
-		{Op: banyan.OpGroupLeader, From: pa, To: pb},
+	for _, s := range []transport.Signal{
+		{Op: transport.OpSend, From: pa, To: pb, Body: transport.Body{Value: etf.Tuple{etf.Atom("hi"), 1}}},
+		{Op: transport.OpSend, To: pb, Body: transport.Body{Value: 5}},
+		{Op: transport.OpSendName, From: pa, Name: "stock", Body: transport.Body{Value: []byte("x")}},
+		{Op: transport.OpSendAlias, From: pa, Ref: b.ref(8), Body: transport.Body{Value: etf.List{1, 2}}},
+		{Op: transport.OpLink, From: pa, To: pb},
+		{Op: transport.OpUnlink, From: pa, To: pb, ID: math.MaxUint64},
+		{Op: transport.OpUnlinkAck, From: pa, To: pb, ID: 1},
+		{Op: transport.OpExit, From: pa, To: pb, Reason: banyan.ErrKilled},
+		{Op: transport.OpExit, From: pa, To: pb, Reason: term},
+		{Op: transport.OpExit2, From: pa, To: pb, Reason: banyan.ErrKill},
+		{Op: transport.OpMonitor, From: pa, To: pb, Ref: ref},
+		{Op: transport.OpMonitor, From: pa, Name: "stock", Ref: ref},
+		{Op: transport.OpDemonitor, From: pa, Name: "stock", Ref: ref},
+		{Op: transport.OpDemonitor, From: pa, To: pb, Ref: ref},
+		{Op: transport.OpDown, From: pa, To: pb, Ref: ref, Reason: banyan.ErrNoProcess},
+		{Op: transport.OpDown, Name: "stock", To: pb, Ref: ref, Reason: banyan.ErrShutdown},
+		{Op: transport.OpSpawn, From: pa, Ref: ref, Spawn: &transport.SpawnRequest{GroupLeader: pa, Module: "m", Function: "f", Args: []any{1, etf.Atom("x")}, Link: true, Monitor: true}},
+		{Op: transport.OpSpawn, From: pa, Ref: ref, Spawn: &transport.SpawnRequest{GroupLeader: pa, Module: "m", Function: "f", Args: []any{1, 2}}},
+		{Op: transport.OpSpawnReply, Ref: ref, To: pb, Linked: true, Monitored: true, From: pa},
+		{Op: transport.OpSpawnReply, Ref: ref, To: pb, Err: "notsup"},
+		{Op: transport.OpGroupLeader, From: pa, To: pb},
 	} {
 		if err := ab.Send(&s); err != nil {
 			t.Fatalf("%+v: %v", s, err)
@@ -67,7 +68,7 @@ func TestSignals(t *testing.T) {
 			t.Errorf("got %+v, want %+v", got, s)
 		}
 	}
-	if err := ab.Send(&banyan.Signal{Op: 99}); err == nil {
+	if err := ab.Send(&transport.Signal{Op: 99}); err == nil {
 		t.Error("an unknown operation was sent")
 	}
 	if err := ab.Send(text(pa, pb, make(chan int))); err == nil || errors.Is(err, banyan.ErrNoConnection) {
@@ -79,20 +80,20 @@ func TestSignals(t *testing.T) {
 func TestBodies(t *testing.T) {
 	ta, _, a, b, ab, ba := connected(t, newMemory(), nil)
 	pa, pb, tag := a.pid(7), b.pid(8), a.ref(5)
-	send := func(p banyan.Peer, s banyan.Signal) {
+	send := func(p transport.Peer, s transport.Signal) {
 		t.Helper()
 		if err := p.Send(&s); err != nil {
 			t.Fatal(err)
 		}
 	}
-	send(ab, banyan.Signal{Op: banyan.OpSend, From: pa, To: pb, Body: banyan.Body{Kind: banyan.BodyCall, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("add"), 5}}})
+	send(ab, transport.Signal{Op: transport.OpSend, From: pa, To: pb, Body: transport.Body{Kind: transport.BodyCall, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("add"), 5}}})
 	got := b.next(t, "signal").signal.Body
-	want := banyan.Body{Kind: banyan.BodyCall, Nobody: true, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("add"), 5}}
+	want := transport.Body{Kind: transport.BodyCall, Nobody: true, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("add"), 5}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("call: %+v", got)
 	}
-	send(ab, banyan.Signal{Op: banyan.OpSendName, From: pa, Name: "x", Body: banyan.Body{Kind: banyan.BodyCast, Value: etf.Atom("stop")}})
-	if got := b.next(t, "signal").signal.Body; got.Kind != banyan.BodyCast || got.Value != etf.Atom("stop") {
+	send(ab, transport.Signal{Op: transport.OpSendName, From: pa, Name: "x", Body: transport.Body{Kind: transport.BodyCast, Value: etf.Atom("stop")}})
+	if got := b.next(t, "signal").signal.Body; got.Kind != transport.BodyCast || got.Value != etf.Atom("stop") {
 		t.Errorf("cast: %+v", got)
 	}
 	// Foreign tags: a bare reference, and anything.
@@ -100,10 +101,10 @@ func TestBodies(t *testing.T) {
 		send(ab, *text(pa, pb, etf.Tuple{etf.Atom("$gen_call"), etf.Tuple{pa, tagTerm}, etf.Atom("q")}))
 		got := b.next(t, "signal").signal.Body
 		ref, _ := tagTerm.(banyan.Reference)
-		if got.Kind != banyan.BodyCall || got.From != pa || got.Tag != ref || !etf.Equal(got.TagTerm, tagTerm) || got.Value != etf.Atom("q") {
+		if got.Kind != transport.BodyCall || got.From != pa || got.Tag != ref || !etf.Equal(got.TagTerm, tagTerm) || got.Value != etf.Atom("q") {
 			t.Errorf("tag %v: %+v", tagTerm, got)
 		}
-		send(ba, banyan.Signal{Op: banyan.OpSend, From: pb, To: pa, Body: banyan.Body{Kind: banyan.BodyReply, TagTerm: got.TagTerm, Value: 1}})
+		send(ba, transport.Signal{Op: transport.OpSend, From: pb, To: pa, Body: transport.Body{Kind: transport.BodyReply, TagTerm: got.TagTerm, Value: 1}})
 		if got := a.next(t, "signal").signal.Body; !etf.Equal(got.Value, etf.Tuple{tagTerm, 1}) {
 			t.Errorf("echo of %v: %v", tagTerm, got.Value)
 		}
@@ -112,15 +113,15 @@ func TestBodies(t *testing.T) {
 	for _, odd := range []any{etf.Tuple{etf.Atom("$gen_call"), etf.Tuple{1, tag}, 2}, etf.Tuple{etf.Atom("$gen_call"), 1, 2},
 		etf.Tuple{etf.Atom("$gen_cast"), 1, 2}, etf.Tuple{}, etf.Tuple{b.ref(1), 2}, etf.Tuple{etf.List{1}, 2}, etf.Tuple{etf.Tuple{}, 2}} {
 		send(ab, *text(pa, pb, odd))
-		if got := b.next(t, "signal").signal.Body; got.Kind != banyan.BodyTerm || !etf.Equal(got.Value, odd) {
+		if got := b.next(t, "signal").signal.Body; got.Kind != transport.BodyTerm || !etf.Equal(got.Value, odd) {
 			t.Errorf("%v became %+v", odd, got)
 		}
 	}
-	reply := func(v any, err error, op banyan.Op, typ reflect.Type) event {
+	reply := func(v any, err error, op transport.Op, typ reflect.Type) event {
 		t.Helper()
 		a.expect(tag, typ)
-		s := banyan.Signal{Op: op, From: pb, Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: v, Err: err}}
-		if op == banyan.OpSendAlias {
+		s := transport.Signal{Op: op, From: pb, Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: v, Err: err}}
+		if op == transport.OpSendAlias {
 			s.Ref = tag
 		} else {
 			s.To = pa
@@ -128,7 +129,7 @@ func TestBodies(t *testing.T) {
 		send(ba, s)
 		return a.next(t, "complete")
 	}
-	for _, op := range []banyan.Op{banyan.OpSend, banyan.OpSendAlias} {
+	for _, op := range []transport.Op{transport.OpSend, transport.OpSendAlias} {
 		if e := reply(42, nil, op, reflect.TypeFor[int]()); e.err != nil || *e.value.(*int) != 42 {
 			t.Errorf("%+v", e)
 		}
@@ -143,7 +144,7 @@ func TestBodies(t *testing.T) {
 		}
 	}
 	// Too late: dropped, counted, the link lives.
-	send(ba, banyan.Signal{Op: banyan.OpSend, From: pb, To: pa, Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: 1}})
+	send(ba, transport.Signal{Op: transport.OpSend, From: pb, To: pa, Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: 1}})
 	send(ba, *text(pb, pa, etf.Atom("still there")))
 	if e := a.next(t, "signal"); e.signal.Body.Value != etf.Atom("still there") {
 		t.Errorf("%+v", e)
@@ -158,10 +159,10 @@ func TestNetKernel(t *testing.T) {
 	_, _, a, b, ab, _ := connected(t, newMemory(), nil)
 	pa, tag := a.pid(7), a.ref(5)
 	a.expect(tag, reflect.TypeFor[any]())
-	for _, s := range []banyan.Signal{
-		{Op: banyan.OpMonitor, From: pa, Name: "net_kernel", Ref: tag},
-		{Op: banyan.OpSendName, From: pa, Name: "net_kernel", Body: banyan.Body{Kind: banyan.BodyCall, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("is_auth"), etf.Atom("a@h")}}},
-		{Op: banyan.OpDemonitor, From: pa, Name: "net_kernel", Ref: tag},
+	for _, s := range []transport.Signal{
+		{Op: transport.OpMonitor, From: pa, Name: "net_kernel", Ref: tag},
+		{Op: transport.OpSendName, From: pa, Name: "net_kernel", Body: transport.Body{Kind: transport.BodyCall, From: pa, Tag: tag, Value: etf.Tuple{etf.Atom("is_auth"), etf.Atom("a@h")}}},
+		{Op: transport.OpDemonitor, From: pa, Name: "net_kernel", Ref: tag},
 	} {
 		if err := ab.Send(&s); err != nil {
 			t.Fatal(err)
@@ -209,7 +210,7 @@ func TestFragments(t *testing.T) {
 }
 
 // wait waits for room after ErrLinkFull.
-func wait(t testing.TB, p banyan.Peer, err error) {
+func wait(t testing.TB, p transport.Peer, err error) {
 	t.Helper()
 	if !errors.Is(err, banyan.ErrLinkFull) {
 		t.Fatal(err)
@@ -244,7 +245,7 @@ func TestLateSignals(t *testing.T) {
 	big := make([]byte, 2*piecesPerWrite*frame.PieceSize)
 	g.mu.Lock()
 	ab.Send(text(a.pid(1), b.pid(1), big))
-	ab.Send(&banyan.Signal{Op: banyan.OpDown, Name: "x", To: b.pid(1), Ref: b.ref(1), Reason: banyan.ErrKilled})
+	ab.Send(&transport.Signal{Op: transport.OpDown, Name: "x", To: b.pid(1), Ref: b.ref(1), Reason: banyan.ErrKilled})
 	ab.Send(text(a.pid(2), b.pid(1), 1))
 	g.mu.Unlock()
 	var got []any
@@ -259,7 +260,7 @@ func TestLateSignals(t *testing.T) {
 			got = append(got, v)
 		}
 	}
-	if want := []any{1, len(big), banyan.OpDown}; !reflect.DeepEqual(got, want) {
+	if want := []any{1, len(big), transport.OpDown}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 }
@@ -354,7 +355,7 @@ func TestCloseWaits(t *testing.T) {
 	m := newMemory()
 	cfg := Config{Cookie: "c", Network: m, Names: m}
 	ta, tb, a, b := New(cfg), New(cfg), newFakePort("a@h"), newFakePort("b@h")
-	if err := errors.Join(ta.start(t.Context(), a), tb.start(t.Context(), b)); err != nil {
+	if err := errors.Join(ta.Open(t.Context(), a), tb.Open(t.Context(), b)); err != nil {
 		t.Fatal(err)
 	}
 	ab, err := ta.Peer(t.Context(), "b@h")
@@ -395,7 +396,7 @@ func TestCloseWaits(t *testing.T) {
 // Small messages of flat types cost no allocation to send.
 func TestSendDoesNotAllocate(t *testing.T) {
 	_, _, a, b, ab, _ := connected(t, newMemory(), nil)
-	b.deliver = func(banyan.Peer, *banyan.Signal) {}
+	b.deliver = func(transport.Peer, *transport.Signal) {}
 	s := text(a.pid(1), b.pid(1), etf.Atom("tick"))
 	for range 100 {
 		push(t, ab, s)
@@ -413,7 +414,7 @@ func TestSendDoesNotAllocate(t *testing.T) {
 func TestPolling(t *testing.T) {
 	var pa, pb *fakePort
 	pa, pb, ab, _ := tcpPair(t, func(c *Config) { c.PollTime = 100 * time.Microsecond }, nil)
-	pb.deliver = func(p banyan.Peer, s *banyan.Signal) { p.Send(text(pb.pid(1), pa.pid(1), s.Body.Value)) }
+	pb.deliver = func(p transport.Peer, s *transport.Signal) { p.Send(text(pb.pid(1), pa.pid(1), s.Body.Value)) }
 	for i := range 500 {
 		if err := ab.Send(text(pa.pid(1), pb.pid(1), i)); err != nil {
 			t.Fatal(err)

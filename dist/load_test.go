@@ -12,21 +12,22 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // A call that asks for the load is one with another first atom, and its reply has two elements more.
 func TestLoadOnTheWire(t *testing.T) {
 	ta, _, a, b, ab, ba := connected(t, newMemory(), nil)
 	pa, pb, tag := a.pid(7), b.pid(8), a.ref(5)
-	ask := banyan.Body{Kind: banyan.BodyCall, From: pa, Tag: tag, Value: etf.Atom("q"), Asks: true}
-	if err := ab.Send(&banyan.Signal{Op: banyan.OpSend, From: pa, To: pb, Body: ask}); err != nil {
+	ask := transport.Body{Kind: transport.BodyCall, From: pa, Tag: tag, Value: etf.Atom("q"), Asks: true}
+	if err := ab.Send(&transport.Signal{Op: transport.OpSend, From: pa, To: pb, Body: ask}); err != nil {
 		t.Fatal(err)
 	}
 	ask.Nobody = true // no server is addressed
 	if got := b.next(t, "signal").signal.Body; !reflect.DeepEqual(got, ask) {
 		t.Errorf("call: %+v", got)
 	}
-	send := func(s *banyan.Signal) event {
+	send := func(s *transport.Signal) event {
 		t.Helper()
 		a.expect(tag, reflect.TypeFor[int]())
 		if err := ba.Send(s); err != nil {
@@ -36,7 +37,7 @@ func TestLoadOnTheWire(t *testing.T) {
 	}
 	for _, load := range []banyan.Load{{Known: true}, {Known: true, Backlog: 100_000, Service: 1 << 40}} {
 		reply := func(v any, err error) event {
-			return send(&banyan.Signal{Op: banyan.OpSendAlias, From: pb, Ref: tag, Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: v, Err: err, Load: load}})
+			return send(&transport.Signal{Op: transport.OpSendAlias, From: pb, Ref: tag, Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: v, Err: err, Load: load}})
 		}
 		if e := reply(42, nil); e.err != nil || *e.value.(*int) != 42 || e.load != load {
 			t.Errorf("%+v", e)
@@ -55,7 +56,7 @@ func TestLoadOnTheWire(t *testing.T) {
 		}
 	}
 	// Nobody waits any more, and what only looks like such a reply.
-	if err := ba.Send(&banyan.Signal{Op: banyan.OpSend, From: pb, To: pa, Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: 1, Load: banyan.Load{Known: true}}}); err != nil {
+	if err := ba.Send(&transport.Signal{Op: transport.OpSend, From: pb, To: pa, Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: 1, Load: banyan.Load{Known: true}}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, other := range []any{etf.Tuple{tag, 1, 2, 3}, etf.Tuple{alias, 1, 2}, etf.Tuple{etf.Atom("$banyan_call"), 1, 2}} {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/epmd"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // More cases of OTP's suites, in our own words; docs/otp-suites.md lists which test stands for which.
@@ -220,7 +221,7 @@ func TestErlangManyNodes(t *testing.T) {
 	type node struct {
 		tr   *Transport
 		port *fakePort
-		peer banyan.Peer
+		peer transport.Peer
 	}
 	nodes := make([]node, many)
 	var wg sync.WaitGroup
@@ -234,8 +235,8 @@ func TestErlangManyNodes(t *testing.T) {
 			n := &nodes[i]
 			var err error
 			if n.peer, err = n.tr.Peer(t.Context(), banyan.Atom(e.name)); err == nil {
-				err = n.peer.Send(&banyan.Signal{Op: banyan.OpSendName, From: n.port.pid(7), Name: banyan.Atom(fmt.Sprintf("mth%d", i)),
-					Body: banyan.Body{Value: etf.Tuple{n.port.pid(7), i}}})
+				err = n.peer.Send(&transport.Signal{Op: transport.OpSendName, From: n.port.pid(7), Name: banyan.Atom(fmt.Sprintf("mth%d", i)),
+					Body: transport.Body{Value: etf.Tuple{n.port.pid(7), i}}})
 			}
 			errs <- err
 		})
@@ -261,7 +262,7 @@ func TestErlangManyNodes(t *testing.T) {
 	}
 	last.port.next(t, "signal")
 	last.port.next(t, "signal")
-	if s := last.port.next(t, "signal").signal; s.Op != banyan.OpSendName || s.Name != "any" {
+	if s := last.port.next(t, "signal").signal; s.Op != transport.OpSendName || s.Name != "any" {
 		t.Errorf("%+v", s)
 	}
 	last.peer.Disconnect(nil)

@@ -9,9 +9,9 @@ import (
 	"io"
 	"net"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/socket"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // readBuffer is how much one read takes, and what an idle link keeps.
@@ -26,7 +26,7 @@ type reader struct {
 	buf    []byte
 	have   int             // bytes of buf that were read and not handled
 	next   int             // where the frame ends in buf that is being handled
-	turns  *banyan.Turns   // nil: all turns are the workers'. Each goroutine has its own.
+	turns  transport.Turns // nil: all turns are the workers'. Each goroutine has its own.
 	piece  inPlace         // while there is one, have is 0
 	placed bool            // what was read last has ended such a piece
 	single bool            // what was read last was one frame: the peer has not much to say at a time
@@ -46,7 +46,7 @@ var errRelieved = errors.New("dist: another goroutine reads")
 // loop reads until the link fails, or this goroutine is relieved.
 func (rd *reader) loop() error {
 	l := rd.l
-	if p, ok := l.t.port.(turner); ok {
+	if p, ok := l.t.port.(transport.Turner); ok {
 		turns := p.NewTurns(func() { go l.read(rd) })
 		rd.turns = turns
 		defer turns.Close()

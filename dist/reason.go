@@ -36,11 +36,11 @@ func init() {
 }
 
 // ReasonTerm returns the term that an exit reason or an error travels as.
-func ReasonTerm(err error) any { return reasonTerm(err) }
+func (internals) ReasonTerm(err error) any { return reasonTerm(err) }
 
 // TermReason returns the error that such a term stands for; for the reason normal that is ErrNormal. A term without a
 // meaning in Go becomes a *banyan.TermError, which travels on as the same term.
-func TermReason(t any) error { return termReason(t) }
+func (internals) TermReason(t any) error { return termReason(t) }
 
 const (
 	panicAtom   etf.Atom = "panic"

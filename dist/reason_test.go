@@ -22,7 +22,7 @@ func peerOf(s handshake.Side) handshake.Peer {
 func travel(t *testing.T, err error) error {
 	t.Helper()
 	var e etf.Encoder
-	if err := e.Term(ReasonTerm(err)); err != nil {
+	if err := e.Term((internals{}).ReasonTerm(err)); err != nil {
 		t.Fatal(err)
 	}
 	var d etf.Decoder
@@ -31,7 +31,7 @@ func travel(t *testing.T, err error) error {
 	if derr != nil {
 		t.Fatal(derr)
 	}
-	return TermReason(v)
+	return internals{}.TermReason(v)
 }
 
 func TestReasonsKeepTheirMeaning(t *testing.T) {
@@ -60,7 +60,7 @@ func TestReasonsKeepTheirMeaning(t *testing.T) {
 		{fmt.Errorf("calling: %w", bad), bad.Term, nil, bad.Error()},
 		{&banyan.PanicError{Value: "index", Stack: "main.go:1"}, etf.Tuple{etf.Atom("panic"), []byte("index"), []byte("main.go:1")}, nil, "panic: index"},
 	} {
-		term := ReasonTerm(tc.err)
+		term := internals{}.ReasonTerm(tc.err)
 		if tc.term != nil && !etf.Equal(term, tc.term) {
 			t.Errorf("%v became %v, want %v", tc.err, term, tc.term)
 		}
@@ -73,7 +73,7 @@ func TestReasonsKeepTheirMeaning(t *testing.T) {
 		if tc.text != "" && got.Error() != tc.text {
 			t.Errorf("%q arrived as %q", tc.text, got.Error())
 		}
-		if again := ReasonTerm(got); !etf.Equal(again, term) {
+		if again := (internals{}).ReasonTerm(got); !etf.Equal(again, term) {
 			t.Errorf("%v travels on as %v, came as %v", tc.err, again, term)
 		}
 		// A wrapped shutdown is a crash here, and must be one there.
@@ -93,7 +93,7 @@ func TestForeignReasons(t *testing.T) {
 		etf.Tuple{etf.Atom("noproc"), []byte("x"), 1}, etf.Tuple{etf.Atom("noproc"), []byte("x"), etf.List{etf.Atom("nonsense")}},
 		etf.Tuple{etf.Atom("shutdown"), etf.Tuple{etf.Atom("failed"), 1}}, etf.Tuple{etf.Atom("panic"), []byte("a")}, etf.Tuple{etf.Atom("go_error"), 1},
 		etf.Tuple{[]byte("noproc"), []byte("x")}, etf.List{}, etf.Tuple{etf.Atom("normal"), []byte("x")}} {
-		if got := ReasonTerm(TermReason(term)); !etf.Equal(got, term) {
+		if got := (internals{}).ReasonTerm((internals{}).TermReason(term)); !etf.Equal(got, term) {
 			if tt, ok := term.(etf.Tuple); ok && len(tt) == 2 && tt[0] == etf.Atom("normal") {
 				continue // {normal, <<"x">>} is ours, written otherwise
 			}
@@ -104,7 +104,7 @@ func TestForeignReasons(t *testing.T) {
 	for range 1000 {
 		deep = etf.Tuple{etf.Atom("shutdown"), deep}
 	}
-	if got := ReasonTerm(TermReason(deep)); !etf.Equal(got, deep) {
+	if got := (internals{}).ReasonTerm((internals{}).TermReason(deep)); !etf.Equal(got, deep) {
 		t.Error("a deep shutdown is not what it was")
 	}
 }
@@ -123,10 +123,10 @@ func TestConfigValidate(t *testing.T) {
 			t.Errorf("%s is not named in %v", field, err)
 		}
 	}
-	if err := New(bad).start(t.Context(), newFakePort("a@h")); err == nil {
+	if err := New(bad).Open(t.Context(), newFakePort("a@h")); err == nil {
 		t.Error("opened all the same")
 	}
-	if err := New(Config{Cookie: "x", Network: newMemory(), Names: newMemory()}).start(t.Context(), newFakePort("nohost")); !errors.Is(err, ErrWrongName) {
+	if err := New(Config{Cookie: "x", Network: newMemory(), Names: newMemory()}).Open(t.Context(), newFakePort("nohost")); !errors.Is(err, ErrWrongName) {
 		t.Error(err)
 	}
 }
@@ -136,7 +136,7 @@ func TestProcessErrorCrosses(t *testing.T) {
 	pid := banyan.PID{Node: "a@b", ID: 7, Serial: 1, Creation: 9}
 	for _, delivered := range []bool{true, false} {
 		in := &banyan.ProcessError{PID: pid, Delivered: delivered, Reason: &banyan.PanicError{Value: "boom", Stack: "there"}}
-		data, err := etf.Marshal(ReasonTerm(in))
+		data, err := etf.Marshal(internals{}.ReasonTerm(in))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -144,7 +144,7 @@ func TestProcessErrorCrosses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out := TermReason(term)
+		out := internals{}.TermReason(term)
 		var p *banyan.PanicError
 		if errors.Is(out, banyan.ErrDied) != delivered || errors.Is(out, banyan.ErrNotDelivered) == delivered || !errors.As(out, &p) || p.Stack != "there" {
 			t.Errorf("delivered %v: got %v", delivered, out)
@@ -152,7 +152,7 @@ func TestProcessErrorCrosses(t *testing.T) {
 	}
 	u := &banyan.UndefinedError{Module: "m", Function: "f", Args: []any{1}}
 	want := etf.Tuple{etf.Atom("undef"), etf.List{etf.Tuple{etf.Atom("m"), etf.Atom("f"), etf.List{1}, etf.List{}}}}
-	if got := ReasonTerm(u); !etf.Equal(got, want) {
+	if got := (internals{}).ReasonTerm(u); !etf.Equal(got, want) {
 		t.Errorf("got %v", got)
 	}
 }

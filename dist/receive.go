@@ -13,14 +13,15 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // receiver turns the frames of one link into signals. It belongs to the link's reader and reuses all it holds. An error of
 // any of its methods means that the link cannot be kept.
 type receiver struct {
 	l      *link
-	port   port
-	to     deliverer // the port, or turns
+	port   transport.Port
+	to     transport.Deliverer // the port, or turns
 	ends   control.Ends
 	in     frame.InCache
 	pieces *frame.Assembler
@@ -159,7 +160,7 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	} else if !deliver {
 		return nil
 	}
-	if s.Name == netKernel && (s.Op == banyan.OpMonitor || s.Op == banyan.OpDemonitor) {
+	if s.Name == netKernel && (s.Op == transport.OpMonitor || s.Op == transport.OpDemonitor) {
 		return nil // it is alive for as long as the link is, and the end of that the peer sees by itself
 	}
 	r.out().Deliver(r.l, s)
@@ -204,8 +205,8 @@ func (r *receiver) unreadable(m *control.Message, err error) {
 		s.Reason = &banyan.RemoteError{Text: "the reason cannot be read: " + err.Error()}
 		r.out().Deliver(r.l, s)
 	case m.Payload == control.Args:
-		r.l.send(&banyan.Signal{Op: banyan.OpSpawnReply, Ref: s.Ref, To: s.From, Err: "badarg"}, false)
-	case s.Body.Kind == banyan.BodyCall:
+		r.l.send(&transport.Signal{Op: transport.OpSpawnReply, Ref: s.Ref, To: s.From, Err: "badarg"}, false)
+	case s.Body.Kind == transport.BodyCall:
 		r.answer(s, nil, fmt.Errorf("%w: %w", banyan.ErrNotUnderstood, err))
 	}
 }
@@ -236,7 +237,7 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 	}
 	s := &m.Signal
 	if m.BadOption {
-		r.l.send(&banyan.Signal{Op: banyan.OpSpawnReply, Ref: s.Ref, To: s.From, Err: "badopt"}, false)
+		r.l.send(&transport.Signal{Op: transport.OpSpawnReply, Ref: s.Ref, To: s.From, Err: "badopt"}, false)
 		return false, nil
 	}
 	s.Spawn.Args = args
@@ -251,7 +252,7 @@ func (r *receiver) args(m *control.Message) (deliver bool, err error) {
 }
 
 // typedArgs gives the arguments of a constructor their Go types.
-func (r *receiver) typedArgs(req *banyan.SpawnRequest, at *banyan.SpawnArgs) {
+func (r *receiver) typedArgs(req *transport.SpawnRequest, at transport.SpawnArgs) {
 	v, into := at.New()
 	for i, p := range into {
 		packed, err := friend.Of[etf.Encoder]().Unpack(req.Args[i], p, r.dec.Env)

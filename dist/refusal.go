@@ -11,7 +11,7 @@ import (
 // checkProtocol fails for an incarnation that the runtime has refused for its version. Ending the handshake makes the
 // peer back off, and spares both nodes a NodeUp and a NodeDown for each attempt.
 func (t *Transport) checkProtocol(p handshake.Peer) error {
-	port, ok := t.port.(*banyan.Port)
+	port, ok := t.port.(interface{ Node() *banyan.Node })
 	if !ok {
 		return nil
 	}

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/epmd"
 )
 
 // registrar keeps one name registered.

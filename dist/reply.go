@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // tag reads Ref or [alias | Ref]. If it is neither, ok is false and nothing was read; if it is a bare Ref neither.
@@ -123,7 +124,7 @@ func (r *receiver) load() (banyan.Load, error) {
 }
 
 // result reads the value of a reply, or the error that it is. err means that the bytes are no term.
-func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
+func (r *receiver) result(rt transport.ReplyType) (v any, result, err error) {
 	d := &r.dec
 	start := d.Pos()
 	if d.Peek() == etf.KindTuple {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // The sender of a reply tells whether the server answers an error or its node says what became of the call. Nodes of
@@ -33,7 +35,7 @@ func TestWhoSaysThatACallFailed(t *testing.T) {
 		{server, &banyan.ProcessError{PID: other, Reason: banyan.ErrKilled}, true},
 	} {
 		a.expect(tag, reflect.TypeFor[int]())
-		err := ba.Send(&banyan.Signal{Op: banyan.OpSendAlias, From: tc.from, To: a.pid(7), Ref: tag, Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Err: tc.err}})
+		err := ba.Send(&transport.Signal{Op: transport.OpSendAlias, From: tc.from, To: a.pid(7), Ref: tag, Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Err: tc.err}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,7 +51,7 @@ func TestNestedErrorsOnTheWire(t *testing.T) {
 	died := &banyan.ProcessError{PID: banyan.PID{Node: "a@b", ID: 7, Creation: 9}, Delivered: true, Reason: &banyan.PanicError{Value: "boom", Stack: "there"}}
 	for _, inner := range []error{nobody, &banyan.OpError{Op: "call", To: "<x>", Err: nobody}, died, &banyan.OpError{Op: "call", To: "<x>", Err: died},
 		fmt.Errorf("shelf: %w", nobody), fmt.Errorf("%w: %w", banyan.ErrMailboxFull, banyan.ErrNotDelivered), banyan.ErrNotDelivered, banyan.ErrDied} {
-		err := banyan.Nested(inner)
+		err := friend.Of[banyan.Node]().Nested(inner)
 		got := travel(t, err)
 		var p *banyan.ProcessError
 		if errors.Is(got, banyan.ErrNotDelivered) || errors.Is(got, banyan.ErrDied) || errors.As(got, &p) || got.Error() != inner.Error() {

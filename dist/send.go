@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 	"github.com/banyan-go/banyan/internal/usercode"
 )
 
@@ -19,10 +20,10 @@ import (
 //
 // Terms are encoded outside of the lock, against a table of the message's own; under it the header is made from that
 // table, so that headers leave in the order in which they changed the cache.
-func (l *link) Send(s *banyan.Signal) error { return l.send(s, mayWait(s)) }
+func (l *link) Send(s *transport.Signal) error { return l.send(s, mayWait(s)) }
 
 // send is Send; what is not limited is taken even if the buffer is full.
-func (l *link) send(s *banyan.Signal, limited bool) error {
+func (l *link) send(s *transport.Signal, limited bool) error {
 	if l.dead.Load() {
 		return banyan.ErrNoConnection
 	}
@@ -70,7 +71,7 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	var kept bool
 	switch {
-	case s.Op == banyan.OpDown && s.From.IsZero():
+	case s.Op == transport.OpDown && s.From.IsZero():
 		kept, err = l.q.putLate(it)
 	case s.From.ID == outsider && friend && len(l.q.turn) > 0:
 		kept, err = l.q.put(l.q.laneOf(s.From, it.by), it, limited)
@@ -92,7 +93,7 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		l.t.encode.release(e)
 	}
 	switch {
-	case s.Op == banyan.OpSendName && s.Name == term.Leases && l.direct != nil && l.idle():
+	case s.Op == transport.OpSendName && s.Name == term.Leases && l.direct != nil && l.idle():
 		l.writeNow() // on an overloaded node, the writer would first wait for a CPU
 	case !s.Soon || len(l.q.small) > maxNow: // else Flush follows
 		l.startWrite()
@@ -213,7 +214,7 @@ func (l *link) endWrite(rest, whole []byte, err error) {
 }
 
 // lane is whose order a signal keeps: its sender's. What no process sent, as some replies, keeps the receiver's.
-func lane(s *banyan.Signal) banyan.PID {
+func lane(s *transport.Signal) banyan.PID {
 	if s.From.IsZero() {
 		return s.To
 	}
@@ -230,16 +231,16 @@ func (l *link) kick() {
 
 // mayWait reports whether whoever sends s can be asked to wait. What the runtime itself sends (exits, downs, acks) is
 // taken always, up to a point at which the peer must be given up.
-func mayWait(s *banyan.Signal) bool {
+func mayWait(s *transport.Signal) bool {
 	switch s.Op {
-	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias, banyan.OpSpawn:
+	case transport.OpSend, transport.OpSendName, transport.OpSendAlias, transport.OpSpawn:
 		return true
 	}
 	return false
 }
 
 // full spares the encoding of a message that would not be taken.
-func (l *link) full(s *banyan.Signal) bool {
+func (l *link) full(s *transport.Signal) bool {
 	if !l.filled.Load() {
 		return false
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 func TestLeaseMessageDoesNotWaitForWriter(t *testing.T) {
@@ -16,7 +17,7 @@ func TestLeaseMessageDoesNotWaitForWriter(t *testing.T) {
 	l.asleep = false // the writer has been woken, and gets no CPU
 	send := func(name banyan.Atom) {
 		t.Helper()
-		signal := &banyan.Signal{Op: banyan.OpSendName, From: l.t.nobody, To: banyan.PID{Node: l.peer}, Name: name}
+		signal := &transport.Signal{Op: transport.OpSendName, From: l.t.nobody, To: banyan.PID{Node: l.peer}, Name: name}
 		signal.Body.Value = 1
 		if err := l.Send(signal); err != nil {
 			t.Fatal(err)

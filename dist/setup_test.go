@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 func TestDialErrors(t *testing.T) {
@@ -72,7 +73,7 @@ func TestSharedAttemptAndReconnect(t *testing.T) {
 	_, b := begin(t, m, "b@h", nil)
 	for range 20 {
 		var wg sync.WaitGroup
-		peers := make([]banyan.Peer, 20)
+		peers := make([]transport.Peer, 20)
 		for i := range peers {
 			wg.Go(func() { peers[i], _ = ta.Peer(t.Context(), "b@h") })
 		}
@@ -111,7 +112,7 @@ func TestSimultaneousConnects(t *testing.T) {
 		tb, b := begin(t, m, "b@h", noPoll)
 		for range 200 {
 			var wg sync.WaitGroup
-			var ab, ba banyan.Peer
+			var ab, ba transport.Peer
 			var err1, err2 error
 			wg.Go(func() { ab, err1 = ta.Peer(t.Context(), "b@h") })
 			wg.Go(func() { ba, err2 = tb.Peer(t.Context(), "a@h") })
@@ -187,7 +188,7 @@ func shake(c net.Conn, side handshake.Side, to string, takeAlive bool) (alive bo
 // A second connection of a node that has one cuts the old one if, and only if, it knows the cookie.
 func TestAliveConflict(t *testing.T) {
 	m := newMemory()
-	ta, a, b, ab := func() (*Transport, *fakePort, *fakePort, banyan.Peer) {
+	ta, a, b, ab := func() (*Transport, *fakePort, *fakePort, transport.Peer) {
 		ta, _, a, b, ab, _ := connected(t, m, nil)
 		return ta, a, b, ab
 	}()
@@ -427,7 +428,7 @@ func TestPeerThatDoesNotRead(t *testing.T) {
 		if err := ba.Send(text(b.pid(1), raw, 1)); err != banyan.ErrLinkFull {
 			t.Error(err)
 		}
-		if err := ba.Send(&banyan.Signal{Op: banyan.OpExit, From: b.pid(1), To: raw, Reason: nil}); err != nil {
+		if err := ba.Send(&transport.Signal{Op: transport.OpExit, From: b.pid(1), To: raw, Reason: nil}); err != nil {
 			t.Error("an exit was refused:", err)
 		}
 		woken := false
@@ -451,7 +452,7 @@ func TestOverrun(t *testing.T) {
 	raw := banyan.PID{Node: "raw@h", ID: 1, Creation: 5}
 	var err error
 	for i := 0; err == nil && i < 1_000_000; i++ {
-		err = ba.Send(&banyan.Signal{Op: banyan.OpExit, From: b.pid(uint32(i)), To: raw, Reason: banyan.ErrKilled})
+		err = ba.Send(&transport.Signal{Op: transport.OpExit, From: b.pid(uint32(i)), To: raw, Reason: banyan.ErrKilled})
 	}
 	if e := b.next(t, "down"); err != banyan.ErrNoConnection || !errors.Is(e.err, errOverrun) {
 		t.Error(err, e.err)

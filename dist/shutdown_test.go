@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // The peer sends all the time, and is behind with reading when the node stops.
@@ -24,8 +25,8 @@ func TestLastMessagesArriveAtAPeerThatSends(t *testing.T) {
 func lastMessagesArrive(t *testing.T, change func(*Config)) {
 	const count = 3000
 	got := 0
-	a, b, ab, ba := tcpPair(t, change, func(banyan.Peer, *banyan.Signal) { got++ })
-	a.deliver = func(banyan.Peer, *banyan.Signal) {}
+	a, b, ab, ba := tcpPair(t, change, func(transport.Peer, *transport.Signal) { got++ })
+	a.deliver = func(transport.Peer, *transport.Signal) {}
 	talked := make(chan struct{})
 	go func() {
 		defer close(talked)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // forgettable is a connection that a firewall may forget: what is written at either end vanishes then.
@@ -72,8 +73,8 @@ func friends(t *testing.T, dial func(net.Conn) net.Conn) (ta, tb *Transport, a, 
 	m.mu.Lock()
 	m.dialled = dial
 	m.mu.Unlock()
-	ab.(banyan.Friend).Agreed(protocol.Version)
-	ba.(banyan.Friend).Agreed(protocol.Version)
+	ab.(transport.Friend).Agreed(protocol.Version)
+	ba.(transport.Friend).Agreed(protocol.Version)
 	for _, t := range []*Transport{ta, tb} {
 		t.Beat(200 * time.Millisecond)
 	}
@@ -98,7 +99,7 @@ func TestDeadLinkIsReplaced(t *testing.T) {
 			t.Errorf("after %v", d)
 		}
 		for _, s := range []struct {
-			by       banyan.Peer
+			by       transport.Peer
 			from, to *fakePort
 		}{{ab, a, b}, {ba, b, a}} {
 			if err := s.by.Send(text(s.from.pid(1), s.to.pid(1), 7)); err != nil {
@@ -139,8 +140,8 @@ func TestPauseCostsNoLink(t *testing.T) {
 		m := newMemory()
 		m.dialled = hold
 		ta, tb, a, b, ab, ba := connected(t, m, noPoll)
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		ta.Beat(200 * time.Millisecond)
 		tb.Beat(200 * time.Millisecond)
 		pass(time.Second)
@@ -184,7 +185,7 @@ func TestOwnWorkIsNoSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ta, _, a, b, _ := friends(t, nil)
 		working, done := make(chan bool), make(chan bool)
-		b.deliver = func(banyan.Peer, *banyan.Signal) { working <- true; <-done }
+		b.deliver = func(transport.Peer, *transport.Signal) { working <- true; <-done }
 		ta.linkTo("b@h").Send(text(a.pid(1), b.pid(1), 7))
 		<-working
 		for range 100 {

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // A message may take long to decode: it has tens of megabytes, or its type has an UnmarshalTerm that lasts. Others
@@ -73,7 +74,7 @@ func (rd *reader) lasts() {
 // handOver has the processes get what was delivered to turns. Before a slow message that was done, and turns may be
 // closed since.
 func (r *receiver) handOver() {
-	if t, ok := r.to.(*banyan.Turns); ok && r.slow == nil {
+	if t, ok := r.to.(transport.Turns); ok && r.slow == nil {
 		t.HandOver()
 	}
 }
@@ -136,7 +137,7 @@ func (rd *reader) quit() {
 }
 
 // out is where goes what has been decoded.
-func (r *receiver) out() deliverer {
+func (r *receiver) out() transport.Deliverer {
 	if r.slow != nil {
 		r.settle()
 	}
@@ -185,7 +186,7 @@ func (r *receiver) deliverHeld(err error) error {
 
 // holds puts a message behind those that it must not overtake; false if there is none. Of whom it is may be
 // unknown: then it goes behind all.
-func (r *receiver) holds(s *banyan.Signal, atoms []etf.Atom, data []byte) bool {
+func (r *receiver) holds(s *transport.Signal, atoms []etf.Atom, data []byte) bool {
 	r.handOver() // what came before does not wait with this one, nor is it overtaken by it
 	for i := 0; i < len(r.behind); {
 		m := r.behind[i]
@@ -211,7 +212,7 @@ func (r *receiver) holds(s *banyan.Signal, atoms []etf.Atom, data []byte) bool {
 }
 
 // hold tells what has become of m, or leftBehind if the message is in its queue now.
-func (m *slowMessage) hold(s *banyan.Signal, atoms []etf.Atom, data []byte, most int) slowState {
+func (m *slowMessage) hold(s *transport.Signal, atoms []etf.Atom, data []byte, most int) slowState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
@@ -233,7 +234,7 @@ func (m *slowMessage) hold(s *banyan.Signal, atoms []etf.Atom, data []byte, most
 
 // mayBeOf reports whether m, or what waits behind it, may have the same sender as s. A goroutine that is no process may
 // have sent the one with a lane and the other without. Call with mu held.
-func (m *slowMessage) mayBeOf(s *banyan.Signal) bool {
+func (m *slowMessage) mayBeOf(s *transport.Signal) bool {
 	return s.From == m.from || s.From.IsZero() ||
 		s.From.ID == outsider && m.ofOutsider() && (m.from.Serial == 0 || m.anyLane || lacksLane(s))
 }
@@ -248,7 +249,7 @@ const outsider = 1
 const apart = time.Minute
 
 // ownLane gives the sender of s a lane of its own, if it is a goroutine that is no process.
-func ownLane(s *banyan.Signal) bool {
+func ownLane(s *transport.Signal) bool {
 	if !lacksLane(s) {
 		return false
 	}
@@ -257,12 +258,12 @@ func ownLane(s *banyan.Signal) bool {
 }
 
 // lacksLane reports whether s has no lane, though it would have one while there are lanes.
-func lacksLane(s *banyan.Signal) bool {
+func lacksLane(s *transport.Signal) bool {
 	if s.From.ID != outsider || s.From.Serial != 0 {
 		return false
 	}
 	switch s.Op {
-	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias, banyan.OpExit2, banyan.OpSpawn:
+	case transport.OpSend, transport.OpSendName, transport.OpSendAlias, transport.OpExit2, transport.OpSpawn:
 		return true
 	}
 	return false

@@ -10,9 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // lasting takes as long to decode as the test wants.
@@ -35,8 +35,8 @@ func TestSlowMessagesHoldUpNobody(t *testing.T) {
 		slow := func(from uint32, n int) {
 			tag := a.ref(from*100 + uint32(n))
 			a.expect(tag, reflect.TypeFor[lasting]())
-			ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(from), To: a.pid(1),
-				Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: n}})
+			ba.Send(&transport.Signal{Op: transport.OpSend, From: b.pid(from), To: a.pid(1),
+				Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: n}})
 		}
 		say := func(from uint32, v any) { ba.Send(text(b.pid(from), a.pid(1), v)) }
 		hear := func(want any) {
@@ -93,7 +93,7 @@ func TestSlowMessagesOfAPeerThatHasGone(t *testing.T) {
 		_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
 		tag := a.ref(1)
 		a.expect(tag, reflect.TypeFor[lasting]())
-		ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(7), To: a.pid(1), Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: 1}})
+		ba.Send(&transport.Signal{Op: transport.OpSend, From: b.pid(7), To: a.pid(1), Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: 1}})
 		for i := range 3 {
 			ba.Send(text(b.pid(7), a.pid(1), i)) // behind it
 		}
@@ -121,7 +121,7 @@ func TestSlowMessagesEndSoonAfterTheirLink(t *testing.T) {
 		for i := range 10 {
 			tag := a.ref(uint32(i))
 			a.expect(tag, reflect.TypeFor[lasting]())
-			ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(7), To: a.pid(1), Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: i}})
+			ba.Send(&transport.Signal{Op: transport.OpSend, From: b.pid(7), To: a.pid(1), Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: i}})
 		}
 		ba.Send(text(b.pid(8), a.pid(1), "all has come"))
 		a.next(t, "signal")
@@ -153,8 +153,8 @@ func TestLanesOfGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		_, _, a, b, ab, ba := connected(t, m, noPoll)
-		ab.(banyan.Friend).Agreed(protocol.Version)
-		ba.(banyan.Friend).Agreed(protocol.Version)
+		ab.(transport.Friend).Agreed(protocol.Version)
+		ba.(transport.Friend).Agreed(protocol.Version)
 		to := b.pid(1)
 		send := func(v any) {
 			for {
@@ -221,8 +221,8 @@ func TestDecodingEndsItsGoroutine(t *testing.T) {
 			for i := range 3 {
 				tag := a.ref(uint32(i))
 				a.expect(tag, reflect.TypeFor[quitting]())
-				ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(7), To: a.pid(1),
-					Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: i}})
+				ba.Send(&transport.Signal{Op: transport.OpSend, From: b.pid(7), To: a.pid(1),
+					Body: transport.Body{Kind: transport.BodyReply, Tag: tag, Value: i}})
 				ba.Send(text(b.pid(7), a.pid(1), i))
 			}
 			<-time.After(after)
@@ -242,7 +242,7 @@ func TestDecodingEndsItsGoroutine(t *testing.T) {
 func TestDeliveringEndsItsGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, a := newMemory(), newFakePort("a@h")
-		a.deliver = func(banyan.Peer, *banyan.Signal) { runtime.Goexit() }
+		a.deliver = func(transport.Peer, *transport.Signal) { runtime.Goexit() }
 		beginOn(t, m, a, noPoll)
 		tb, b := begin(t, m, "b@h", noPoll)
 		ba, err := tb.Peer(t.Context(), "a@h")

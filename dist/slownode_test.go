@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 type slowShelf struct{ seen []int }
@@ -71,7 +72,7 @@ func TestNodesWithSlowMessages(t *testing.T) {
 				if n, err := banyan.Call(ctx, banyan.At[*slowShelf]("quick", "b@h"), quickAsk{i}); err != nil || n != i {
 					t.Error(n, err)
 				}
-				if _, err := banyan.RunAt(ctx, "b@h", "m", "f", nil); err != nil {
+				if _, err := friend.Of[banyan.Node]().RunAt(ctx, "b@h", "m", "f", nil); err != nil {
 					t.Error(err)
 				}
 			}

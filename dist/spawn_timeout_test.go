@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 type neverStarts struct{}
@@ -50,13 +51,13 @@ func TestSpawnUnderAnEndedContext(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		before := w.b.Totals().Started
+		before := friend.Of[banyan.Node]().Totals(w.b).Started
 		ctx, cancel := context.WithCancel(w.a.Context(t.Context()))
 		cancel()
 		_, err := banyan.SpawnAt[*neverStarts](ctx, "nb@h", "never_starts")
 		<-time.After(time.Second)
-		if !errors.Is(err, context.Canceled) || !errors.Is(err, banyan.ErrNotDelivered) || w.b.Totals().Started != before {
-			t.Errorf("%v, and %d processes were started", err, w.b.Totals().Started-before)
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, banyan.ErrNotDelivered) || friend.Of[banyan.Node]().Totals(w.b).Started != before {
+			t.Errorf("%v, and %d processes were started", err, friend.Of[banyan.Node]().Totals(w.b).Started-before)
 		}
 	})
 }
@@ -75,15 +76,15 @@ func TestRunAtInALane(t *testing.T) {
 		ctx, args := w.a.Context(t.Context()), []any{make([]byte, laneLarge)}
 		for _, within := range []time.Duration{0, time.Second} {
 			short, cancel := context.WithTimeout(ctx, within)
-			_, err := banyan.RunAt(short, "nb@h", "m", "wait", args)
+			_, err := friend.Of[banyan.Node]().RunAt(short, "nb@h", "m", "wait", args)
 			cancel()
 			<-time.After(time.Second) // the function may hold up the link's reader for a moment
-			if d, _ := w.b.Detail(<-began); !errors.Is(err, banyan.ErrTimeout) || len(d.WatchedBy) > 0 {
+			if d, _ := friend.Of[banyan.Node]().Detail(w.b, <-began); !errors.Is(err, banyan.ErrTimeout) || len(d.WatchedBy) > 0 {
 				t.Errorf("within %v: %v, and it is watched by %v", within, err, d.WatchedBy)
 			}
 		}
 		close(end)
-		if reason, err := banyan.RunAt(ctx, "nb@h", "m", "wait", args); err != nil || reason != banyan.ErrShutdown {
+		if reason, err := friend.Of[banyan.Node]().RunAt(ctx, "nb@h", "m", "wait", args); err != nil || reason != banyan.ErrShutdown {
 			t.Error(reason, err)
 		}
 	})

@@ -5,16 +5,16 @@ package dist
 import (
 	"strings"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // system reads the request of a system message. What concerns no server's state is answered here. To a process that is no
 // server the message goes as it is, so that one written for it can answer.
-func (r *receiver) system(s *banyan.Signal) (handled, deliver bool, err error) {
+func (r *receiver) system(s *transport.Signal) (handled, deliver bool, err error) {
 	b := &s.Body
 	if r.port.Target(s) == nil {
-		*b = banyan.Body{}
+		*b = transport.Body{}
 		return false, false, nil
 	}
 	t, err := r.dec.Term()
@@ -22,7 +22,7 @@ func (r *receiver) system(s *banyan.Signal) (handled, deliver bool, err error) {
 		return false, false, err
 	}
 	if req := systemRequest(t); req != nil {
-		b.Kind, b.Value = banyan.BodySystem, req
+		b.Kind, b.Value = transport.BodySystem, req
 		return true, true, nil
 	}
 	r.answer(s, refusal(t), nil)
@@ -30,22 +30,22 @@ func (r *receiver) system(s *banyan.Signal) (handled, deliver bool, err error) {
 }
 
 // systemRequest is what the runtime serves; nil for all else.
-func systemRequest(t any) *banyan.SystemRequest {
+func systemRequest(t any) *transport.SystemRequest {
 	switch t := t.(type) {
 	case etf.Atom:
 		switch t {
 		case "get_state":
-			return &banyan.SystemRequest{Op: banyan.SystemGetState, Answer: func(st banyan.ServerStatus) any { return stateTerm(st.State) }}
+			return &transport.SystemRequest{Op: transport.SystemGetState, Answer: func(st transport.ServerStatus) any { return stateTerm(st.State) }}
 		case "get_status":
-			return &banyan.SystemRequest{Op: banyan.SystemGetStatus, Answer: statusTerm}
+			return &transport.SystemRequest{Op: transport.SystemGetStatus, Answer: statusTerm}
 		case "suspend":
-			return &banyan.SystemRequest{Op: banyan.SystemSuspend}
+			return &transport.SystemRequest{Op: transport.SystemSuspend}
 		case "resume":
-			return &banyan.SystemRequest{Op: banyan.SystemResume}
+			return &transport.SystemRequest{Op: transport.SystemResume}
 		}
 	case etf.Tuple:
 		if len(t) == 2 && t[0] == etf.Atom("terminate") {
-			return &banyan.SystemRequest{Op: banyan.SystemTerminate, Reason: termReason(t[1])}
+			return &transport.SystemRequest{Op: transport.SystemTerminate, Reason: termReason(t[1])}
 		}
 	}
 	return nil
@@ -101,7 +101,7 @@ func stateTerm(state any) any {
 
 // statusTerm is {status, Pid, {module, Module}, [Dictionary, SysState, Parent, Debug, Misc]}, where Misc is as that of a
 // gen_server: sys and Observer draw it so.
-func statusTerm(st banyan.ServerStatus) any {
+func statusTerm(st transport.ServerStatus) any {
 	state := etf.Atom("running")
 	if st.Suspended {
 		state = "suspended"

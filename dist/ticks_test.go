@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // A peer with a tick time of 4 s that only sends, and so sends no ticks, hears us often enough, though ours is a minute.
@@ -21,7 +22,7 @@ func TestListenerIsNotTakenForDead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMemory()
 		_, b := begin(t, m, "b@h", noPoll)
-		b.deliver = func(banyan.Peer, *banyan.Signal) {}
+		b.deliver = func(transport.Peer, *transport.Signal) {}
 		c := silent(t, m)
 		b.next(t, "up")
 		longest, last := time.Duration(0), time.Now()
@@ -149,7 +150,7 @@ func TestErlangSmallTickTime(t *testing.T) {
 	needErlang(t)
 	port := freePort(t)
 	tg, g := goNode(t, "gotick", port, nil)
-	g.deliver = func(banyan.Peer, *banyan.Signal) {}
+	g.deliver = func(transport.Peer, *transport.Signal) {}
 	e := startErlang(t, "ertick", port, "monster", "-kernel", "net_ticktime", "4")
 	if got := e.eval(t, "net_kernel:get_net_ticktime()"); got != "4" {
 		t.Fatal(got)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // with sets TLS.
@@ -153,10 +154,10 @@ func TestTLSRotation(t *testing.T) {
 	pb := newFakePort("b@h")
 	pb.log = slog.New(slog.NewTextHandler(&log, nil))
 	beginOn(t, m, pb, func(c *Config) { c.TLS = b })
-	serial := func(p banyan.Peer) int64 {
+	serial := func(p transport.Peer) int64 {
 		return p.(*link).conn.(*tlsConn).ConnectionState().PeerCertificates[0].SerialNumber.Int64()
 	}
-	again := func(old banyan.Peer) banyan.Peer {
+	again := func(old transport.Peer) transport.Peer {
 		t.Helper()
 		if old != nil {
 			if err := old.Send(text(pa.pid(1), pb.pid(1), 1)); err != nil {
@@ -330,7 +331,7 @@ func TestTLSGathersRecords(t *testing.T) {
 func TestTLSCloseDoesNotWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, _, a, b, ab, ba := connected(t, newMemory(), with(newAuthority(t).good(t, "n", "h")))
-		b.deliver = func(banyan.Peer, *banyan.Signal) { <-t.Context().Done() } // the reader of b stops here
+		b.deliver = func(transport.Peer, *transport.Signal) { <-t.Context().Done() } // the reader of b stops here
 		for ab.Send(text(a.pid(1), b.pid(1), make([]byte, 50_000))) == nil {
 		}
 		start := time.Now()
@@ -354,7 +355,7 @@ func TestTLSConfigErrors(t *testing.T) {
 		"with the key in":     {CertFile: good.CertFile, KeyFile: good.CertFile, CAFile: good.CAFile},
 		"0 certificates":      {CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
 	} {
-		if err := New(Config{Cookie: "x", Network: newMemory(), Names: newMemory(), TLS: c}).start(t.Context(), newFakePort("a@h")); err == nil || !strings.Contains(err.Error(), want) {
+		if err := New(Config{Cookie: "x", Network: newMemory(), Names: newMemory(), TLS: c}).Open(t.Context(), newFakePort("a@h")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 const tlsHost = "127.0.0.1"
@@ -68,7 +68,7 @@ func TestErlangTLS(t *testing.T) {
 			}
 			big := bytes.Repeat([]byte("0123456789"), 300_000)
 			for i := range 3 {
-				push(t, p, &banyan.Signal{Op: banyan.OpSendName, From: g.pid(1), Name: "echo", Body: banyan.Body{Value: etf.Tuple{g.pid(1), etf.Tuple{i, big, 1}}}})
+				push(t, p, &transport.Signal{Op: transport.OpSendName, From: g.pid(1), Name: "echo", Body: transport.Body{Value: etf.Tuple{g.pid(1), etf.Tuple{i, big, 1}}}})
 			}
 			for i := range 3 {
 				v := g.next(t, "signal").signal.Body.Value.(etf.Tuple)[2].(etf.Tuple)

@@ -31,7 +31,7 @@ func TestExpiredCertificate(t *testing.T) {
 			cfg := Config{Cookie: "monster", Network: host, Names: m, TLS: ca.issue(t, cert, time.Now().Add(of.days*day), "h")}
 			tr, p := New(cfg), newFakePort(of.name)
 			p.log = slog.New(slog.NewTextHandler(&logged[i], nil))
-			if err := tr.start(t.Context(), p); err != nil {
+			if err := tr.Open(t.Context(), p); err != nil {
 				t.Fatal(err)
 			}
 			defer tr.Close(t.Context())

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Transport is the links of one node. Make it with New and give it to banyan.Start; after Close it is of no use.
@@ -25,7 +26,7 @@ type Transport struct {
 	grant
 	cfg       Config
 	name      banyan.Atom
-	port      port
+	port      transport.Port
 	nobody    banyan.PID // the sender of what no process sends; the pid that init has in Erlang
 	encode    *encoderPool
 	keys      *keyring // nil: no TLS
@@ -104,10 +105,7 @@ func New(cfg Config) *Transport {
 var _ banyan.Transport = (*Transport)(nil)
 
 // Open begins to listen and registers the node's name. The runtime calls it, once.
-func (t *Transport) Open(ctx context.Context, port *banyan.Port) error { return t.start(ctx, port) }
-
-// start is Open for any port.
-func (t *Transport) start(ctx context.Context, port port) error {
+func (t *Transport) Open(ctx context.Context, port transport.Port) error {
 	if err := t.cfg.Validate(); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 type upload struct {
@@ -29,8 +30,8 @@ func newUpload(seed byte, body int) upload {
 	return u
 }
 
-func (u upload) signal(from, to banyan.PID) *banyan.Signal {
-	return &banyan.Signal{Op: banyan.OpSend, From: from, To: to, MayWait: true, Body: banyan.Body{Value: &u, Typed: true}}
+func (u upload) signal(from, to banyan.PID) *transport.Signal {
+	return &transport.Signal{Op: transport.OpSend, From: from, To: to, MayWait: true, Body: transport.Body{Value: &u, Typed: true}}
 }
 
 func (u upload) is(term any) bool { return etf.Equal(term, etf.Tuple{u.Before, u.Body, u.Behind}) }

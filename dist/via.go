@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // PeerVia makes a link to a node through a third one, to which there must be a link: for two nodes that cannot reach each other. It is a link
@@ -17,7 +18,7 @@ import (
 //
 // With an empty via it is the other way round: a straight link is made, and takes the place of one that goes through a third node. What
 // waits on that then ends as with any link that is lost.
-func (t *Transport) PeerVia(ctx context.Context, name, via banyan.Atom) (banyan.Peer, error) {
+func (t *Transport) PeerVia(ctx context.Context, name, via banyan.Atom) (transport.Peer, error) {
 	l, err := t.peerVia(ctx, name, via)
 	if err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/erltest"
 )
 
@@ -72,7 +73,7 @@ func TestErlang(t *testing.T) {
 	// A function that is run there for us prints here.
 	ctx := n.Context(t.Context())
 	name := banyan.Atom(e.Name)
-	if reason, err := banyan.RunAt(ctx, name, "io", "format", []any{chars("printed by ~p~n"), etf.List{etf.Atom("you")}}); err != nil || reason != banyan.ErrNormal || out.take() != "printed by you\n" {
+	if reason, err := friend.Of[banyan.Node]().RunAt(ctx, name, "io", "format", []any{chars("printed by ~p~n"), etf.List{etf.Atom("you")}}); err != nil || reason != banyan.ErrNormal || out.take() != "printed by you\n" {
 		t.Error(reason, err)
 	}
 	// The leader is one of Erlang's, which keeps what it gets.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // noRoom: a mailbox, a link or a node had no room for the moment. What could not be sent is still to be done.
@@ -15,7 +16,7 @@ func noRoom(err error) bool {
 }
 
 // again is how long to wait before something is tried again for which there was no room.
-func again(times int) time.Duration { return min(10*time.Millisecond<<min(times, 10), time.Second) }
+func again(times int) time.Duration { return backoff.Nth(times, 10*time.Millisecond, time.Second) }
 
 // askServer asks this node's name server, for the processes that work for it: what may be asked twice. That it is slow,
 // or has no room, is no reason for them to end, as it would end with them.

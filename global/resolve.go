@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -166,7 +167,7 @@ func resolveOne(self *banyan.Self, c *clash) (any, error) {
 	ref := self.Alias()
 	defer self.Unalias(ref)
 	args := etf.List{c.mine.method, c.mine.name, c.his.pid, c.mine.pid}
-	reason, err := banyan.RunAt(banyan.Within(self, answerWithin), c.mine.pid.Node, "erpc", "execute_call",
+	reason, err := friend.Of[banyan.Node]().RunAt(banyan.Within(self, answerWithin), c.mine.pid.Node, "erpc", "execute_call",
 		[]any{ref, atom("global"), atom("resolve_it"), args})
 	if err != nil {
 		return nil, err

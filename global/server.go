@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
@@ -268,10 +269,7 @@ func (s *server) connect(self *banyan.Self, node atom) {
 			if err := banyan.Send(n.Context(ctx), pid, m); !noRoom(err) {
 				return err
 			}
-			select {
-			case <-time.After(again(times)):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, again(times))
 		}
 		return nil
 	})

@@ -20,9 +20,12 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/procinfo"
+	"github.com/banyan-go/banyan/internal/protocol"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -110,8 +113,8 @@ type collector struct {
 	node *banyan.Node
 
 	mu   sync.Mutex // one scrape at a time looks at the processes
-	last banyan.Totals
-	ends banyan.CallTotals
+	last procinfo.Totals
+	ends procinfo.CallTotals
 
 	indexes   map[uint64]uint64 // up to which each group had committed at the last scrape
 	committed uint64
@@ -214,10 +217,10 @@ type kind struct {
 func (c *collector) processes(out sink) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	t := c.node.Past()
+	t := friend.Of[banyan.Node]().Past(c.node)
 	kinds, most, bytes := map[string]*kind{}, 0, int64(0)
 	var list []*kind
-	c.node.BriefSamples(func(s *banyan.Sample) bool {
+	friend.Of[banyan.Node]().BriefSamples(c.node, func(s *procinfo.Sample) bool {
 		k := kinds[s.Kind]
 		if k == nil {
 			k = &kind{name: s.Kind}
@@ -260,7 +263,7 @@ func (c *collector) processes(out sink) {
 // calls tells how calls have ended. One that ends meanwhile may count as answered first: a counter must not fall for
 // that.
 func (c *collector) calls(out sink) {
-	t := c.node.CallTotals()
+	t := friend.Of[banyan.Node]().CallTotals(c.node)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ends.Answered = max(c.ends.Answered, t.Answered)
@@ -280,7 +283,7 @@ func (c *collector) links(out sink) {
 	n := 0
 	for _, l := range t.Links() {
 		n++
-		if sysmon.Guest(l.Node) || n > maxPeers {
+		if protocol.IsGuest(l.Node) || n > maxPeers {
 			continue
 		}
 		peer := string(l.Node)
@@ -296,7 +299,7 @@ func (c *collector) members(ctx context.Context, out sink) {
 	if _, ok := c.node.Whereis("banyan_cluster"); !ok {
 		return
 	}
-	list, err := cluster.At(c.node.Name()).Members(ctx)
+	list, err := friend.Of[cluster.Cluster]().At(c.node.Name()).Members(ctx)
 	if err != nil {
 		return // it ends just now
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/ops"
@@ -58,10 +59,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 		return
 	}
 	if d.Do == ops.Exit || d.Do == ops.Kill { // a moment, so that the page can say who came after it
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-		}
+		backoff.Sleep(ctx, 200*time.Millisecond)
 	}
 	o.pages.forget()
 	seeOther(w, back)

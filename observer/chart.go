@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/measure"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 // loadPage is how the nodes were in the time before now.
@@ -68,21 +68,21 @@ type chartLine struct {
 // charts say what is drawn, and how its values are printed.
 var charts = []struct {
 	title string
-	what  sysmon.Measure
+	what  measure.Measure
 	text  func(float64) string
 	least float64 // the top is not below that
 }{
-	{"Messages received per second", sysmon.Received, rate, 10},
-	{"Queued messages", sysmon.Waiting, rate, 10},
-	{"CPUs in use", sysmon.Busy, percent, 0.1},
-	{"Scheduling latency", sysmon.Delay, seconds, 0.001},
-	{"Longest wait for a turn", sysmon.TurnWait, seconds, 0.01},
-	{"Memory", sysmon.Heap, func(v float64) string { return size(int64(v)) }, 1 << 20},
-	{"Garbage collection", sysmon.Collecting, percent, 0.1},
-	{"Processes", sysmon.Processes, rate, 10},
-	{"Goroutines", sysmon.Goroutines, rate, 10},
-	{"Network bytes per second", sysmon.Traffic, func(v float64) string { return size(int64(v)) }, 1 << 10},
-	{"Messages lost per second", sysmon.Lost, rate, 1},
+	{"Messages received per second", measure.Received, rate, 10},
+	{"Queued messages", measure.Waiting, rate, 10},
+	{"CPUs in use", measure.Busy, percent, 0.1},
+	{"Scheduling latency", measure.Delay, seconds, 0.001},
+	{"Longest wait for a turn", measure.TurnWait, seconds, 0.01},
+	{"Memory", measure.Heap, func(v float64) string { return size(int64(v)) }, 1 << 20},
+	{"Garbage collection", measure.Collecting, percent, 0.1},
+	{"Processes", measure.Processes, rate, 10},
+	{"Goroutines", measure.Goroutines, rate, 10},
+	{"Network bytes per second", measure.Traffic, func(v float64) string { return size(int64(v)) }, 1 << 10},
+	{"Messages lost per second", measure.Lost, rate, 1},
 }
 
 func percent(v float64) string {
@@ -107,8 +107,8 @@ func (v loadPage) Charts() (list []chart) {
 				top = max(top, v)
 			}
 		}
-		top = roundUp(top, c.what == sysmon.Heap || c.what == sysmon.Traffic)
-		if c.what == sysmon.Busy || c.what == sysmon.Collecting {
+		top = roundUp(top, c.what == measure.Heap || c.what == measure.Traffic)
+		if c.what == measure.Busy || c.what == measure.Collecting {
 			top = min(top, 1)
 		}
 		x.Top = c.text(top)

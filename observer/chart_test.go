@@ -7,14 +7,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/measure"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 func TestCharts(t *testing.T) {
 	v := loadPage{Window: defaultWindow, Histories: ops.Histories{Nodes: []ops.History{
-		{Node: "a@host", History: sysmon.History{Step: time.Second, Series: []sysmon.Series{
-			{Measure: sysmon.Received, Values: []float64{-1, 30, 120, -1, 60}}, {Measure: sysmon.Busy, Values: []float64{-1, 0.5, 0.97, 0, 0}}, {Measure: sysmon.Heap, Values: []float64{3 << 20, 0, 0, 0, 0}}}}},
+		{Node: "a@host", History: measure.History{Step: time.Second, Series: []measure.Series{
+			{Measure: measure.Received, Values: []float64{-1, 30, 120, -1, 60}}, {Measure: measure.Busy, Values: []float64{-1, 0.5, 0.97, 0, 0}}, {Measure: measure.Heap, Values: []float64{3 << 20, 0, 0, 0, 0}}}}},
 		{Node: "b@host", Silent: "it is not reached"},
 	}}}
 	want := map[string]chart{

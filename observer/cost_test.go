@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
@@ -114,7 +115,7 @@ func TestCost(t *testing.T) {
 	settings, used := append([]int{unwatched}, watched...), map[int][]float64{}
 	var starts []float64
 	runtime.GC()
-	received, start := n.Totals().In, time.Now()
+	received, start := friend.Of[banyan.Node]().Totals(n).In, time.Now()
 	for range max(*costTime / *costTurn, 2) {
 		for _, viewers := range settings {
 			if viewers == unwatched {
@@ -126,7 +127,7 @@ func TestCost(t *testing.T) {
 		}
 		slices.Reverse(settings) // so that a drift cancels out
 	}
-	t.Logf("%.0f messages a second", float64(n.Totals().In-received)/time.Since(start).Seconds()) // fewer on a busy machine
+	t.Logf("%.0f messages a second", float64(friend.Of[banyan.Node]().Totals(n).In-received)/time.Since(start).Seconds()) // fewer on a busy machine
 	t.Logf("not watched: %s", meanOf(used[unwatched]))
 	t.Logf("in the first %v of monitor and observer: %s", costStart, meanOf(starts))
 	for _, viewers := range watched {

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/ops"
 )
@@ -134,7 +135,7 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 		if l.To != "" {
 			c.Name = fmt.Sprintf("the post %s to %s", l.Name, l.To)
 		}
-		c.Consequence = []string{"Its last error: " + cut(l.Error)}
+		c.Consequence = []string{"Its last error: " + clip.Text(l.Error, maxQuoted)}
 	}
 	return c, nil
 }

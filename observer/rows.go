@@ -99,12 +99,3 @@ func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 	}
 	return v, err
 }
-
-// cut shortens a text that would fill the page.
-func cut(s string) string {
-	const most = 500
-	if r := []rune(s); len(r) > most {
-		return string(r[:most]) + "..."
-	}
-	return s
-}

@@ -297,3 +297,6 @@ func copies(n int) string {
 	}
 	return strconv.Itoa(n)
 }
+
+// maxQuoted bounds the bytes of an error that a confirmation repeats.
+const maxQuoted = 500

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/ops"
 )
 
@@ -154,7 +155,7 @@ func (o *Observer) confirmRun(ctx context.Context, want deed) (confirmation, err
 			"An attempt that is under way is interrupted only if its step is interruptible, so the run may still complete."
 	}
 	if run.Problem != "" {
-		c.Consequence = []string{"It may stay parked until this is fixed: " + cut(run.Problem)}
+		c.Consequence = []string{"It may stay parked until this is fixed: " + clip.Text(run.Problem, maxQuoted)}
 	}
 	return c, err
 }

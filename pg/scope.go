@@ -7,9 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // Scope is a set of groups that nodes share: those on which a scope of this name runs. Its process is registered under that
@@ -252,9 +252,7 @@ func (s Scope) takeBack(self *banyan.Self, try uint64) {
 	n := self.Node()
 	self.Go(func(ctx context.Context) error { // until the process ends: of that the scope hears by itself
 		for pause := retryAfter; tell(n.Context(ctx)); pause = min(2*pause, retryMost) {
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
+			if !backoff.Sleep(ctx, pause) {
 				return nil
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
@@ -152,7 +153,7 @@ func (s *server) remind(self *banyan.Self) {
 	case s.owing:
 	case s.core.owes() || s.watchers.owes():
 		s.owing = true
-		s.pause = min(max(2*s.pause, retryAfter), retryMost)
+		s.pause = backoff.Next(s.pause, retryAfter, retryMost)
 		self.SendAfter(s.pause, retry{})
 	default:
 		s.pause = 0

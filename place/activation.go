@@ -55,12 +55,12 @@ type activation struct {
 	visiting atomic.Bool // it may stop after a read-only call: see endVisit
 
 	mu       sync.Mutex
-	self     *banyan.Self      // from Attach on; nil for a process without a gate
-	pid      banyan.PID        // zero until there is a process
-	reason   error             // why it exits; set early by abort, and always from flushing on
-	left     []banyan.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
-	timer    *time.Timer       // the next deadline of starting, stopping or terminating
-	exit     *exitState        // nil until a stop or a failure; never nil from flushing on
+	self     *banyan.Self    // from Attach on; nil for a process without a gate
+	pid      banyan.PID      // zero until there is a process
+	reason   error           // why it exits; set early by abort, and always from flushing on
+	left     []turn.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
+	timer    *time.Timer     // the next deadline of starting, stopping or terminating
+	exit     *exitState      // nil until a stop or a failure; never nil from flushing on
 	calls    callLedger
 	backoffs *reminderBackoffs // nil until a reminder fires or has failed
 	commitState
@@ -93,7 +93,7 @@ type activator struct {
 }
 
 // activate returns an activation in state starting. The caller spawns its process, or calls Exit.
-func (o *activator) activate(name string, left []banyan.Leftover) *activation {
+func (o *activator) activate(name string, left []turn.Leftover) *activation {
 	a := &activation{activator: o, name: name, left: left}
 	a.start = &startup{a: a, began: o.tenure.p.latency.Start()}
 	a.record, a.staged.Record, a.durable.Record = noRecord, noRecord, noRecord
@@ -161,7 +161,7 @@ func lastActivationOf(self *banyan.Self) *activation {
 
 // spawnOptions makes the process that is spawned with them the activation's.
 func (a *activation) spawnOptions(name string, more ...banyan.SpawnOption) []banyan.SpawnOption {
-	own := []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), banyan.Leftovers(a.keep)}
+	own := []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), hooks.Leftovers(a.keep)}
 	return append(own, more...)
 }
 
@@ -246,7 +246,7 @@ func (a *activation) Ready(state any) error {
 	if err != nil {
 		return withoutCrash(err)
 	}
-	a.self.Inherit(left)
+	hooks.Inherit(a.self, left)
 	if a.machine.startsInConstructor() {
 		return nil
 	}
@@ -448,7 +448,7 @@ func (a *activation) kill() {
 }
 
 // keep takes the casts that the process leaves.
-func (a *activation) keep(list []banyan.Leftover) {
+func (a *activation) keep(list []turn.Leftover) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, l := range list {
@@ -533,7 +533,7 @@ func (a *activation) finish() {
 
 // leftovers returns the casts that the next activation of a singleton or child inherits. After a crash that is only
 // so if the state survives, too.
-func (a *activation) leftovers() []banyan.Leftover {
+func (a *activation) leftovers() []turn.Leftover {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.started && banyan.Abnormal(a.reason) && a.d.saving == unsaved {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -552,7 +553,7 @@ func (a *activation) committed(r batch, err error) {
 		a.reject(rejection.Err)
 	case lazy && a.mayRetry(err):
 		a.exiting().failures++
-		time.AfterFunc(backoff(a.exit.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
+		time.AfterFunc(backoff.Nth(a.exit.failures-1, firstSaveRetry, lastSaveRetry), a.retrySave)
 	default:
 		a.saving, a.failed = false, fmt.Errorf("place: %q: its state is not saved: %w", a.name, err)
 		a.calls.replyRefused()
@@ -618,7 +619,7 @@ func (a *activation) drain() error {
 		a.mu.Lock()
 		failed, idle := a.failed, a.staged.seq == a.durable.seq
 		quiet := len(a.queue) == 0 && !a.releasing
-		var progress *banyan.Latch
+		var progress *pace.Latch
 		if !quiet || !idle && failed == nil {
 			progress = a.progress.Wait()
 		}

@@ -303,7 +303,7 @@ func (m *hostedMachine) leave() {
 	if m.a.erased { // they were waiting for the entity that is gone
 		postponed = nil
 	}
-	var casts []banyan.Leftover
+	var casts []turn.Leftover
 	for _, event := range slices.Concat(postponed, released) {
 		if cast, ok := hooks.LeftoverOf(event); ok && (m.stored || !hooks.FromTimer(cast)) {
 			casts = append(casts, cast)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -22,9 +23,9 @@ import (
 type callLedger struct {
 	a *activation
 	// Guarded by activation.mu.
-	served     []*stampedCall           // by the open turn
-	deferred   *deferredCalls           // nil until a turn ends without answering its call
-	journaling map[string]*banyan.Latch // the entries of the journal that a run is looking up or committing
+	served     []*stampedCall         // by the open turn
+	deferred   *deferredCalls         // nil until a turn ends without answering its call
+	journaling map[string]*pace.Latch // the entries of the journal that a run is looking up or committing
 	// resent has the latest numbered calls that were resent: their first attempt may still arrive. It belongs to the
 	// turns, and is nil until there is one.
 	resent *resentCalls

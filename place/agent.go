@@ -13,8 +13,10 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -47,7 +49,7 @@ type agent struct {
 	turns   *turns                  // likewise: those that its keepers have end with it
 	closed  bool                    // no child starts here any more
 	here    map[*tenure]bool
-	none    *banyan.Latch // opens when nobody is here; nil: nobody waits
+	none    *pace.Latch // opens when nobody is here; nil: nobody waits
 
 	parents sync.Map // banyan.PID to *keeper: all that there were
 }
@@ -91,7 +93,7 @@ func (a *agent) hold(ctx context.Context, pid banyan.PID) error {
 				logqueue.Of(a.p.node).Info("place: node cannot run children of trees yet", "error", err)
 			}
 			told = true
-			pace.Sleep(ctx, turnTime)
+			backoff.Sleep(ctx, turnTime)
 			continue
 		}
 		told = false
@@ -126,7 +128,7 @@ func (a *agentServer) keeper(self *banyan.Self, c *localChild) (*keeper, error) 
 	if k != nil {
 		return k, nil
 	}
-	k = &keeper{a: a.agent, turns: turns, c: &childProcess{localChild: c, seen: &banyan.Child{ID: c.d.name}}}
+	k = &keeper{a: a.agent, turns: turns, c: &childProcess{localChild: c, seen: &procinfo.Child{ID: c.d.name}}}
 	ref, err := banyan.SpawnState(self, k, banyan.Linked(), banyan.TrapExits())
 	if err != nil {
 		return nil, err
@@ -186,7 +188,7 @@ func (a *agent) empty(ctx context.Context) error {
 		return nil
 	}
 	if a.none == nil {
-		a.none = new(banyan.Latch)
+		a.none = new(pace.Latch)
 	}
 	l := a.none
 	a.mu.Unlock()

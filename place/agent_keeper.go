@@ -14,6 +14,8 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/internal/procinfo"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -38,15 +40,15 @@ type keeper struct {
 type childProcess struct {
 	*localChild
 	order    planner.Order
-	tenure   *tenure           // nil: nothing runs, and nothing is about to
-	end      func()            // ends its token, and removes it from the agent
-	run      *activation       // nil: no process runs, or is being saved
-	left     []banyan.Leftover // casts for the next process
+	tenure   *tenure         // nil: nothing runs, and nothing is about to
+	end      func()          // ends its token, and removes it from the agent
+	run      *activation     // nil: no process runs, or is being saved
+	left     []turn.Leftover // casts for the next process
 	stopping bool
 	lost     string // see tenure.takeLoss; of the last tenure
 	last     planner.Status
 	waiting  time.Time // since when its name is taken
-	seen     *banyan.Child
+	seen     *procinfo.Child
 }
 
 // startAgain is one more try to start a child. With turn it has its turn for that.
@@ -199,7 +201,7 @@ func (k *keeper) release() {
 		if outbox := c.tenure.outbox; outbox != nil && !c.d.isShard { // a shard does that while its entities stop
 			outbox.Finish(context.Background())
 		}
-		k.a.p.leaveCasts(c.tenure, map[string][]banyan.Leftover{"": c.left})
+		k.a.p.leaveCasts(c.tenure, map[string][]turn.Leftover{"": c.left})
 	}
 	c.left, c.lost = nil, c.tenure.takeLoss()
 	c.tenure.outbox.stop()
@@ -269,7 +271,7 @@ func (k *keeper) begin(self *banyan.Self) {
 // launch calls the child's start function. A panic in it is the child's failure.
 func (k *keeper) launch(self *banyan.Self, a *activation) (pid banyan.PID, err error) {
 	c := k.c
-	opts := a.spawnOptions(c.d.name, banyan.Linked(), banyan.Supervised(c.seen))
+	opts := a.spawnOptions(c.d.name, banyan.Linked(), hooks.Supervised(c.seen))
 	if p := guard.Call(func() { pid, err = c.spec.Start(self, opts...) }); p != nil {
 		return banyan.PID{}, &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
@@ -133,4 +134,4 @@ func (c *localChild) whereIs() (banyan.Atom, bool) {
 	return "", false
 }
 
-func (c *localChild) changes() *banyan.Latch { return c.tree.changes() }
+func (c *localChild) changes() *pace.Latch { return c.tree.changes() }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -195,7 +196,7 @@ func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client
 			last = fmt.Errorf("%s: %s", member, guard.ErrorText(err))
 		}
 		c.skip(member)
-		if ctx.Err() != nil || failures%members == 0 && !pace.Sleep(ctx, backoff(failures/members, 4*firstPause, pace.ScanRetry)) {
+		if ctx.Err() != nil || failures%members == 0 && !backoff.Sleep(ctx, backoff.Nth(failures/members-1, 4*firstPause, pace.ScanRetry)) {
 			return r, fmt.Errorf("no member of the cluster has answered (%w): %w: %w", last, banyan.ErrNotDelivered, timeoutOf(ctx))
 		}
 	}
@@ -235,7 +236,7 @@ func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a ban
 	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows(), Shard: to.shard}
 	why := ErrNowhere
 	for tries := len(a.Tried); ; tries++ {
-		if tries > 0 && !pace.Sleep(ctx, pause(tries)) {
+		if tries > 0 && !backoff.Sleep(ctx, pause(tries)) {
 			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), why, timeoutOf(ctx))}
 		}
 		pid, err := ask(ctx, c, m, memberTime)
@@ -255,13 +256,13 @@ func (c *client) recall(to clientTarget) (banyan.PID, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	pid, ok := c.known[to]
-	return pid, ok && c.version == c.node.NodesVersion()
+	return pid, ok && c.version == hooks.NodesVersion(c.node)
 }
 
 func (c *client) remember(to clientTarget, pid banyan.PID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if version := c.node.NodesVersion(); c.known == nil || c.version != version || len(c.known) >= maxKnown {
+	if version := hooks.NodesVersion(c.node); c.known == nil || c.version != version || len(c.known) >= maxKnown {
 		c.known, c.version = map[clientTarget]banyan.PID{}, version
 	}
 	c.known[to] = pid

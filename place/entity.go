@@ -60,7 +60,7 @@ type entityKind struct {
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
 	d := declareSaved(name)
 	d.shards, d.startTimeout = defaultShards, defaultStartTimeout
-	k := &entityKind{d: d.with(opts).withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}
+	k := &entityKind{d: d.with(opts).withConstructor(constructorOf(start)), leftover: leftover.New[S]}
 	placed := declaration{name: "shard", want: d.want, copies: max(d.shards, 1), isShard: true}
 	if placed.want.Spread == 0 {
 		Spread(route.Node).apply(&placed)

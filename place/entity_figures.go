@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // kindFigures are what a node counts of one kind. They may be read at any time.
@@ -34,25 +35,25 @@ const (
 // If hottest is positive, the result lists up to that many of each kind's busiest entities, but at most 100. To
 // measure them, Entities scans all entities twice, and blocks for 250 ms between the scans. Otherwise it only reads
 // a few counters.
-func (p *Placer) Entities(ctx context.Context, hottest int) []EntityFigures {
-	var hot map[*entityKind][]HotEntity
+func (internals) Entities(p *Placer, ctx context.Context, hottest int) []ops.EntityFigures {
+	var hot map[*entityKind][]ops.HotEntity
 	if hottest > 0 && len(p.kinds) > 0 {
 		hot = p.hottest(ctx, min(hottest, maxHot))
 	}
-	var list []EntityFigures
+	var list []ops.EntityFigures
 	for k, l := range p.kinds {
 		f := &l.figures
-		list = append(list, EntityFigures{Kind: k.d.name, Node: p.node.Name(), Shards: int(f.shards.Load()), Awake: int(f.awake.Load()),
+		list = append(list, ops.EntityFigures{Kind: k.d.name, Node: p.node.Name(), Shards: int(f.shards.Load()), Awake: int(f.awake.Load()),
 			Starts: f.starts.Load(), Failed: f.failed.Load(), Moves: f.moves.Load(), Hot: hot[k]})
 	}
-	coldsort.Sort(list, func(a, b EntityFigures) int { return strings.Compare(a.Kind, b.Kind) })
+	coldsort.Sort(list, func(a, b ops.EntityFigures) int { return strings.Compare(a.Kind, b.Kind) })
 	return list
 }
 
 // hottest finds the entities that got the most messages between two looks.
-func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEntity {
-	look := func(f func(t *activation, s *banyan.Sample)) {
-		p.node.Samples(func(s *banyan.Sample) bool {
+func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]ops.HotEntity {
+	look := func(f func(t *activation, s *procinfo.Sample)) {
+		hooks.Samples(p.node, func(s *procinfo.Sample) bool {
 			if strings.HasPrefix(string(s.Name), "place/") {
 				if a := p.placed.get(s.PID); a != nil && a.kind != nil {
 					f(a, s)
@@ -63,12 +64,12 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	}
 	before := map[banyan.PID]uint64{}
 	began := time.Now()
-	look(func(_ *activation, s *banyan.Sample) { before[s.PID] = s.In })
-	pace.Sleep(ctx, hotTime)
-	hot := map[*entityKind][]HotEntity{}
+	look(func(_ *activation, s *procinfo.Sample) { before[s.PID] = s.In })
+	backoff.Sleep(ctx, hotTime)
+	hot := map[*entityKind][]ops.HotEntity{}
 	took := time.Since(began).Seconds()
-	look(func(t *activation, s *banyan.Sample) {
-		h := HotEntity{Key: t.key, Rate: float64(s.In-before[s.PID]) / took, Queue: s.Queue}
+	look(func(t *activation, s *procinfo.Sample) {
+		h := ops.HotEntity{Key: t.key, Rate: float64(s.In-before[s.PID]) / took, Queue: s.Queue}
 		if list := hot[t.kind.kind]; h.Rate > 0 || h.Queue > 0 {
 			at, _ := slices.BinarySearchFunc(list, h, colder)
 			if at < most {
@@ -80,7 +81,7 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	return hot
 }
 
-func colder(a, b HotEntity) int {
+func colder(a, b ops.HotEntity) int {
 	return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue), strings.Compare(a.Key, b.Key))
 }
 
@@ -88,7 +89,7 @@ func colder(a, b HotEntity) int {
 func (p *Placer) allEntities(ctx context.Context, hottest int) ops.EntityReport {
 	ctx, cancel := context.WithTimeout(p.node.Context(ctx), figuresTime)
 	defer cancel()
-	r := ops.EntityReport{List: p.Entities(ctx, hottest)}
+	r := ops.EntityReport{List: internals{}.Entities(p, ctx, hottest)}
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	for m := range p.cluster.Members() {
@@ -106,7 +107,7 @@ func (p *Placer) allEntities(ctx context.Context, hottest int) ops.EntityReport 
 		})
 	}
 	work.Wait()
-	coldsort.Sort(r.List, func(a, b EntityFigures) int {
+	coldsort.Sort(r.List, func(a, b ops.EntityFigures) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node))
 	})
 	slices.Sort(r.Silent)
@@ -115,7 +116,7 @@ func (p *Placer) allEntities(ctx context.Context, hottest int) ops.EntityReport 
 
 func (s *remoteServer) Figures(self *banyan.Self, hottest int, ofAllNodes bool) (ops.EntityReport, error) {
 	if hottest <= 0 && !ofAllNodes {
-		return ops.EntityReport{List: s.p.Entities(self, 0)}, nil
+		return ops.EntityReport{List: internals{}.Entities(s.p, self, 0)}, nil
 	}
 	later := banyan.Defer[ops.EntityReport](self)
 	s.p.work.Go(func() {
@@ -124,7 +125,7 @@ func (s *remoteServer) Figures(self *banyan.Self, hottest int, ofAllNodes bool) 
 			_ = later.Reply(s.p.allEntities(ctx, hottest)) // nobody may wait any more
 			return
 		}
-		_ = later.Reply(ops.EntityReport{List: s.p.Entities(ctx, hottest)}) // likewise
+		_ = later.Reply(ops.EntityReport{List: internals{}.Entities(s.p, ctx, hottest)}) // likewise
 	})
 	return ops.EntityReport{}, nil
 }

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
@@ -162,7 +162,7 @@ func evict(ctx context.Context, list []candidate) {
 		for _, c := range batch {
 			hooks.Do(c.a.self, func() { c.a.stopIfIdle(c.turn + 1) })
 		}
-		if !pace.Sleep(ctx, evictPause) {
+		if !backoff.Sleep(ctx, evictPause) {
 			return
 		}
 	}

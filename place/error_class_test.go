@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/itemcodec"
 )
 
@@ -48,7 +49,7 @@ func TestOnlyAReceiptWithoutAClassIsJudgedByItsText(t *testing.T) {
 		if got := classify(decodeOutcome(append([]byte{outcomeError}, data...), nil)); got.Class != class {
 			t.Errorf("%q in a receipt without a class: got %+v, want class %d", text, got, class)
 		}
-		for _, other := range []error{err, dist.TermReason(dist.ReasonTerm(err)), decodeOutcome(encodeOutcome(nil, err), nil)} {
+		for _, other := range []error{err, friend.Of[dist.Transport]().TermReason(friend.Of[dist.Transport]().ReasonTerm(err)), decodeOutcome(encodeOutcome(nil, err), nil)} {
 			if got := classify(other); got != (failure.Verdict{}) {
 				t.Errorf("%q as a %T: got %+v, want a plain error", text, other, got)
 			}
@@ -58,7 +59,7 @@ func TestOnlyAReceiptWithoutAClassIsJudgedByItsText(t *testing.T) {
 
 // A verdict may lack the flag for an exit.
 func TestExitIsImpliedByAnOverruledCode(t *testing.T) {
-	err := dist.TermReason(dist.ReasonTerm(fmt.Errorf("relay: %w", ErrInvalidKey)))
+	err := friend.Of[dist.Transport]().TermReason(friend.Of[dist.Transport]().ReasonTerm(fmt.Errorf("relay: %w", ErrInvalidKey)))
 	errclass.Set(err, outage(textProcessFailed).Encode())
 	if v := classify(err); !v.Exit || !v.Temporary || v.Class != failure.Unavailable {
 		t.Errorf("got %+v, want an exit", v)

@@ -48,9 +48,9 @@ func verdictOfText(text string) failure.Verdict {
 	var causes []error
 	switch {
 	case mentions("process died in the call: panic"):
-		causes = append(causes, banyan.Nested(&banyan.ProcessError{Reason: &banyan.PanicError{}, Delivered: true}))
+		causes = append(causes, hooks.Nested(&banyan.ProcessError{Reason: &banyan.PanicError{}, Delivered: true}))
 	case mentions("process died in the call"), mentions("connection lost in the call"), mentions("process died before the call"):
-		causes = append(causes, banyan.Nested(&banyan.ProcessError{Delivered: true}))
+		causes = append(causes, hooks.Nested(&banyan.ProcessError{Delivered: true}))
 	case mentions(store.ErrCommitRefused.Error()) && !strings.Contains(text, string(failure.MarkUnavailable)):
 		return refusedCommit
 	case mentions("the transaction was overtaken by others"): // as stored receipts have it

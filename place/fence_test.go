@@ -29,7 +29,7 @@ func TestFence(t *testing.T) {
 		}
 		mine, holder := start(here), start(there)
 		p.placed.put(mine, &activation{activator: &activator{tenure: &tenure{p: p}}, phase: running, pid: mine})
-		defer here.BeforeLink(p.fence)()
+		defer hooks.BeforeLink(here, p.fence)()
 		linked := func() bool { synctest.Wait(); return slices.Contains(here.Nodes(), "n2@sim") }
 		connect := func() {
 			if err := here.Connect(here.Context(context.Background()), "n2@sim"); err != nil || !linked() {

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -324,7 +324,7 @@ func (w *wakeups) backfill(ctx context.Context) error {
 	}
 	for pass := 1; ; pass++ {
 		missing, err := w.s.tenure.store.Backfill(ctx, outdated, load)
-		if missing == 0 && err == nil || !pace.Sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {
+		if missing == 0 && err == nil || !backoff.Sleep(ctx, backoff.Nth(pass-1, firstBackfillPause, lastBackfillPause)) {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -184,7 +185,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, workers []banyan.Atom, starte
 	}
 	c.DropBody(p.Parcel)
 	c.Work(-1)
-	if pace.Sleep(c.Context(), retry.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
+	if backoff.Sleep(c.Context(), retry.Jitter(backoff.Nth(int(r.refusals.Add(1))-1, firstWait, workersBusy), run.ID, 0)) {
 		r.add(p)
 	}
 }
@@ -215,7 +216,7 @@ func (r *jobRunner) follow(p dueJob, run queue.Run) {
 	for result.State == runRunning { // the job waits for its trail to be stored
 		unsaved := p.c.SaveTrail(p.Parcel, result.Trail) != nil
 		if unsaved {
-			pace.Sleep(r.o.life, pace.ScanRetry)
+			backoff.Sleep(r.o.life, pace.ScanRetry)
 		}
 		result = r.await(run, runJob{Unsaved: unsaved})
 	}
@@ -253,7 +254,7 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 		if !known && failures > 3 || member.State.Over() || member.Reach >= cluster.Unreachable || failures > 30 {
 			return jobResult{State: runUnknown}
 		}
-		if !pace.Sleep(o.life, backoff(failures, retry.FirstPause, time.Second)) {
+		if !backoff.Sleep(o.life, backoff.Nth(failures-1, retry.FirstPause, time.Second)) {
 			return jobResult{State: runInterrupted}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/lobby"
@@ -67,7 +67,7 @@ type gateRequest struct {
 	// These are guarded by gate.mu. Once a request has left gate.inside, they do not change.
 	granted, pastBurst bool
 	used               atomic.Bool // set before begun opens
-	begun, released    banyan.Latch
+	begun, released    pace.Latch
 }
 
 var errGranted = errors.New("the step has its permit")

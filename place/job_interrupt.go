@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
@@ -31,7 +31,7 @@ func (c *courier) Revoke(job string, run queue.Run) {
 		for tries := 1; tries <= maxInterruptTries; tries++ {
 			found, _ := banyan.Call(o.context, At(run.Node).at, interruptJob{run.ID})
 			// A worker may not have received the job yet.
-			if found || !pace.Sleep(c.Context(), backoff(tries, retry.FirstPause, time.Second)) {
+			if found || !backoff.Sleep(c.Context(), backoff.Nth(tries-1, retry.FirstPause, time.Second)) {
 				return
 			}
 		}

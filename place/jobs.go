@@ -76,7 +76,7 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...JobOpt
 		if carry.Users.Load() == 0 {
 			return run(ctx, arg)
 		}
-		return hooks.Intercept(ctx, true, "job", name, arg, func(ctx context.Context) error { return run(ctx, arg) })
+		return hooks.Intercept(ctx, banyan.Step{Handling: true, Kind: "job", To: name, Message: arg}, func(ctx context.Context) error { return run(ctx, arg) })
 	}
 	if _, err := codec.ValueType(t.arg); err != nil || name == "" || run == nil {
 		panic(fmt.Sprintf("place: Jobs %q needs a name, a function, and an argument that can be saved: %v", name, err))

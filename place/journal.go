@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -151,9 +152,9 @@ func (l *callLedger) reserveEntry(id string) (release func(), _ error) {
 		}
 		a.mu.Lock()
 	}
-	released := new(banyan.Latch)
+	released := new(pace.Latch)
 	if l.journaling == nil {
-		l.journaling = map[string]*banyan.Latch{}
+		l.journaling = map[string]*pace.Latch{}
 	}
 	l.journaling[id] = released
 	a.mu.Unlock()
@@ -168,7 +169,7 @@ func (l *callLedger) reserveEntry(id string) (release func(), _ error) {
 // awaitReceipt is commitReceipt that waits for the commit.
 func (l *callLedger) awaitReceipt(copies ...store.Receipt) error {
 	a := l.a
-	var committed banyan.Latch
+	var committed pace.Latch
 	result := make(chan error, 1)
 	l.commitReceipt(func(err error) {
 		result <- err
@@ -186,13 +187,13 @@ func (j *journalEntry) Replay(reply turn.ReplyPointer) (done bool, err error) {
 	case errors.Is(err, errDiverged):
 		return true, err
 	case err != nil:
-		return true, &banyan.OpError{Op: "call", Err: fmt.Errorf("%w: %w", banyan.ErrNotDelivered, banyan.Nested(err))}
+		return true, &banyan.OpError{Op: "call", Err: fmt.Errorf("%w: %w", banyan.ErrNotDelivered, hooks.Nested(err))}
 	case outcome == nil:
 		return false, nil
 	case outcome[0] == outcomeUnknown:
 		return true, &banyan.OpError{Op: "call", Err: errOutcomeUnknown}
 	default:
-		return true, banyan.Nested(decodeOutcome(outcome, reply))
+		return true, hooks.Nested(decodeOutcome(outcome, reply))
 	}
 }
 
@@ -247,7 +248,7 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 	}
 	if inTurn := hooks.Sender(ctx); inTurn != nil { // as for a call
 		if err := inTurn.Flush(); err != nil {
-			return r, fmt.Errorf("%w: %w", banyan.ErrNotDelivered, banyan.Nested(err))
+			return r, fmt.Errorf("%w: %w", banyan.ErrNotDelivered, hooks.Nested(err))
 		}
 	}
 	n, err := c.derive(to, messageName(request.Type())+" journaled", request, true, time.Now())

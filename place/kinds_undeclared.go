@@ -20,12 +20,12 @@ func (internals) UndeclaredKinds(ctx context.Context, p *Placer) ([]string, erro
 		return nil, err
 	}
 	kinds = slices.DeleteFunc(kinds, func(kind string) bool { return slices.Contains(p.retired, kind) })
-	dropDeclared := func(list []EntityFigures) {
+	dropDeclared := func(list []ops.EntityFigures) {
 		for _, declared := range list {
 			kinds = slices.DeleteFunc(kinds, func(kind string) bool { return kind == declared.Kind })
 		}
 	}
-	dropDeclared(p.Entities(ctx, 0))
+	dropDeclared(internals{}.Entities(p, ctx, 0))
 	kinds, err = withEntities(ctx, p.store, kinds)
 	if err != nil {
 		return nil, err

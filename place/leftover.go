@@ -10,10 +10,11 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/protocol"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -29,7 +30,7 @@ func init() {
 // leftNote is a cast on its way to the next holder: a leftover.Cast with its key and due time, in a released wire form.
 type leftNote struct {
 	Key     string
-	Name    string // see banyan.Leftover
+	Name    string // see leftover.Cast
 	Fields  int
 	Timer   bool  // it is due later
 	In      int64 // when, in microseconds
@@ -102,12 +103,12 @@ func (b *bundle) dropHandoffs() {
 }
 
 // leaveCasts keeps casts, by key, for the holder after t.
-func (p *Placer) leaveCasts(t *tenure, left map[string][]banyan.Leftover) {
-	heirs := map[string]map[string][]banyan.Leftover{}
+func (p *Placer) leaveCasts(t *tenure, left map[string][]turn.Leftover) {
+	heirs := map[string]map[string][]turn.Leftover{}
 	for key, list := range left {
 		name := t.heirOf(key)
 		if heirs[name] == nil {
-			heirs[name] = map[string][]banyan.Leftover{}
+			heirs[name] = map[string][]turn.Leftover{}
 		}
 		heirs[name][key] = list
 	}
@@ -116,7 +117,7 @@ func (p *Placer) leaveCasts(t *tenure, left map[string][]banyan.Leftover) {
 	}
 }
 
-func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]banyan.Leftover) {
+func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]turn.Leftover) {
 	b := &bundle{token: t.token.Value(), since: time.Now()}
 	size, lost := 0, 0
 	var why error
@@ -217,7 +218,7 @@ func (e *bundles) sweep() (waiting, dropped int) {
 // handedOver waits until the next holders have fetched all casts.
 func (p *Placer) handedOver(ctx context.Context) {
 	for until := time.Now().Add(handOverEnd); time.Now().Before(until); {
-		if n, _ := p.left.sweep(); n == 0 || !pace.Sleep(ctx, leftPause) {
+		if n, _ := p.left.sweep(); n == 0 || !backoff.Sleep(ctx, leftPause) {
 			return
 		}
 	}
@@ -239,8 +240,8 @@ func (m leftQuery) Call(s *remoteServer, _ *banyan.Self) (leftNotes, error) {
 
 // collect fetches, by key, the casts that were left for t on the given nodes. A node that does not answer in time is
 // asked on in the background, if late is not nil; its casts then follow newer ones.
-func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftover.NewFunc, late func(context.Context, []leftNote)) map[string][]banyan.Leftover {
-	ctx, left := p.node.Context(p.life), map[string][]banyan.Leftover{}
+func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftover.NewFunc, late func(context.Context, []leftNote)) map[string][]turn.Leftover {
+	ctx, left := p.node.Context(p.life), map[string][]turn.Leftover{}
 	asked := map[banyan.Atom]bool{}
 	for ; len(from) > 0; from = from[1:] {
 		node, q := from[0], &leftQuery{Child: t.name, Token: t.token.Value(), Protocol: protocol.Of(p.node)}
@@ -280,14 +281,14 @@ func (p *Placer) fetch(ctx context.Context, node banyan.Atom, q *leftQuery, limi
 		case err == nil:
 			take(r.List)
 			q.Part, heard, tries = q.Part+1, time.Now(), 0
-		case errors.Is(err, banyan.ErrNoProcess) || !member || m.State.Over() || !pace.Sleep(ctx, pause(tries)):
+		case errors.Is(err, banyan.ErrNoProcess) || !member || m.State.Over() || !backoff.Sleep(ctx, pause(tries)):
 			return "", true
 		}
 	}
 	return "", false
 }
 
-func noteOf(key string, l banyan.Leftover) (leftNote, error) {
+func noteOf(key string, l turn.Leftover) (leftNote, error) {
 	c, err := leftover.Encode(l)
 	n := leftNote{Key: key, Name: c.Name, Fields: c.Fields, Data: c.Data, Exact: c.Exact, Carried: c.Carried}
 	if !l.Due.IsZero() {
@@ -303,7 +304,7 @@ func (n *leftNote) encode(p any) (err error) {
 }
 
 // readNote decodes a cast, or logs why it is lost.
-func (p *Placer) readNote(name string, n leftNote, newLeftover leftover.NewFunc) (banyan.Leftover, bool) {
+func (p *Placer) readNote(name string, n leftNote, newLeftover leftover.NewFunc) (turn.Leftover, bool) {
 	c := leftover.Cast{Name: n.Name, Fields: n.Fields, Data: n.Data, Exact: n.Exact, Carried: n.Carried}
 	l, err := c.Decode(p.node, newLeftover)
 	if err != nil {
@@ -317,7 +318,7 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftover.NewFunc)
 }
 
 // firstLeftover returns when the first of the casts is due; the zero time means at once.
-func firstLeftover(list []banyan.Leftover) (at time.Time, ok bool) {
+func firstLeftover(list []turn.Leftover) (at time.Time, ok bool) {
 	for i, l := range list {
 		if i == 0 || l.Due.Before(at) {
 			at = l.Due
@@ -326,6 +327,6 @@ func firstLeftover(list []banyan.Leftover) (at time.Time, ok bool) {
 	return at, len(list) > 0
 }
 
-func withoutTimers(list []banyan.Leftover) []banyan.Leftover {
-	return slices.DeleteFunc(list, func(l banyan.Leftover) bool { return !l.Due.IsZero() })
+func withoutTimers(list []turn.Leftover) []turn.Leftover {
+	return slices.DeleteFunc(list, func(l turn.Leftover) bool { return !l.Due.IsZero() })
 }

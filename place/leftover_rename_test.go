@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/leftover"
 )
 
 // The rule for renames exempts the types of this package, but not those without a name.
@@ -58,7 +59,7 @@ func TestForwardedCastWithRenamedFieldIsRefused(t *testing.T) {
 		if err := n.encode(c.cast); err != nil {
 			t.Fatal(err)
 		}
-		l, ok := (&Placer{node: node}).readNote("refunds", n, banyan.NewLeftover[*refundDesk])
+		l, ok := (&Placer{node: node}).readNote("refunds", n, leftover.New[*refundDesk])
 		if ok != c.ok || ok && l.Note.(*refundCast).Amounts.Cents != 5 {
 			t.Errorf("%s: got %+v, %v", c.name, l.Note, ok)
 		}

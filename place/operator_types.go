@@ -35,14 +35,3 @@ type StoredEntity = ops.StoredEntity
 
 // Scheduled describes a pending reminder: its Name, its Message with the contents as JSON, and when it is Due.
 type Scheduled = ops.Scheduled
-
-// EntityFigures holds the statistics of one Kind on one Node: its Shards and Awake entities, the totals Starts, Failed
-// and Moves, and the Hot keys. See [Placer.Entities].
-type EntityFigures = ops.EntityFigures
-
-// HotEntity has the Key of a busy entity, its Rate of messages per second, and the length of its Queue.
-type HotEntity = ops.HotEntity
-
-// OutboxStats holds one node's statistics of posts, jobs and reminders, such as the unfinished Posts and Jobs, and the
-// number of DeadLetters. See [Placer.Outbox].
-type OutboxStats = ops.OutboxStats

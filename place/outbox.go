@@ -3,6 +3,7 @@
 package place
 
 import (
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -42,12 +43,12 @@ func newCourier(t *tenure, d *declaration) *courier {
 // run does the courier's reading, until the tenure ends.
 func (c *courier) run() {
 	for c.Load() != nil {
-		if !pace.Sleep(c.Context(), pace.ScanRetry) {
+		if !backoff.Sleep(c.Context(), pace.ScanRetry) {
 			return
 		}
 	}
 	for c.t.store.LoadExpiry(c.Context()) != nil {
-		if !pace.Sleep(c.Context(), pace.ScanRetry) {
+		if !backoff.Sleep(c.Context(), pace.ScanRetry) {
 			return
 		}
 	}

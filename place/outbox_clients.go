@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/failure"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
@@ -80,7 +80,7 @@ func (o *office) announceClients() {
 		}
 		news.waiters.Connected(batch)
 		o.tellMembers(itemPosted{Connected: batch})
-		pace.Sleep(o.life, announcePause)
+		backoff.Sleep(o.life, announcePause)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/usersql"
@@ -119,7 +120,7 @@ func (o *office) movePending(ctx context.Context) {
 
 // watchIncoming polls until the office is closed.
 func (o *office) watchIncoming() {
-	for wait := time.Duration(0); pace.Sleep(o.life, firstIncomingPoll); {
+	for wait := time.Duration(0); backoff.Sleep(o.life, firstIncomingPoll); {
 		wait = min(2*wait+firstIncomingPoll, lastIncomingPoll)
 		if o.moveIncoming() {
 			wait = 0

@@ -19,9 +19,9 @@ import (
 )
 
 // Outbox returns this node's statistics of posts, jobs and reminders.
-func (p *Placer) Outbox() OutboxStats {
+func (internals) Outbox(p *Placer) ops.OutboxStats {
 	o := p.office
-	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
+	s := ops.OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
 		Uncounted: o.polls && !o.counted.Load(), Failing: o.failing.Count(), Posts: len(o.waitingReminders.list())}
 	for _, c := range o.usedCouriers() {
 		n, oldest := c.Posts()
@@ -65,8 +65,8 @@ func (o *office) allCouriers() []*courier {
 	return slices.AppendSeq(make([]*courier, 0, len(o.couriers)), maps.Values(o.couriers))
 }
 
-func (s *remoteServer) Outbox() OutboxStats {
-	return s.p.Outbox()
+func (s *remoteServer) Outbox() ops.OutboxStats {
+	return internals{}.Outbox(s.p)
 }
 
 func (s *remoteServer) Jobs(self *banyan.Self) ([]ops.JobStats, error) {

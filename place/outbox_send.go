@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -190,7 +191,7 @@ func (c *courier) clearCrashes(p *queue.Parcel) {
 }
 
 func deliveryTime(r *queue.Tries) time.Duration {
-	return backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime)
+	return backoff.Nth(r.Timeouts, firstDeliveryTime, lastDeliveryTime)
 }
 
 // countCrash replaces the note of a post by a crash, and returns the pause. Only the receiver can give the post up,
@@ -221,7 +222,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	r.Refused = !fromRuntime || errors.Is(err, banyan.ErrNotUnderstood) || unreached && !isFailover(err)
 	again := func() time.Duration { // without counting an attempt
 		c.logRetry(p.Item, r.Retries, guard.ErrorText(err))
-		return retry.Jitter(backoff(r.Retries, retry.FirstPause, lastUnreachedRetry), p.ID, r.Retries)
+		return retry.Jitter(backoff.Nth(r.Retries-1, retry.FirstPause, lastUnreachedRetry), p.ID, r.Retries)
 	}
 	// A shard that is leaving may have made the handler fail, but has not made it ask for a delay.
 	leaving := c.Running().Err() != nil && (c.Context().Err() != nil || fromRuntime || receivedSetback(err).After == 0)

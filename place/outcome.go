@@ -29,7 +29,7 @@ func encodeOutcome(value any, err error) (outcome []byte) {
 	outcome = unknownOutcome
 	_ = guard.Call(func() { // a method of the value or of the error may panic
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
-		verdict := classify(banyan.Nested(err))
+		verdict := classify(hooks.Nested(err))
 		if err != nil {
 			answer := err
 			kind, v = outcomeError, reflect.ValueOf(&answer)

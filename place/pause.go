@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -192,7 +193,7 @@ func (s *pauseList) refresh(changes int) {
 	defer cancel()
 	names, err := s.o.p.store.Paused(ctx)
 	if err != nil {
-		pace.Sleep(s.o.life, pace.ScanRetry)
+		backoff.Sleep(s.o.life, pace.ScanRetry)
 	}
 	s.mu.Lock()
 	s.reading = false

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
@@ -89,7 +90,7 @@ var errTurnKilled = fmt.Errorf("the turn cannot commit, because its process was 
 
 // intercept runs the storing of a message inside the interceptor.
 func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error {
-	err := hooks.Intercept(ctx, false, kind, to, message, store)
+	err := hooks.Intercept(ctx, banyan.Step{Kind: kind, To: to, Message: message}, store)
 	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil {
 		a.work().refuseTurn(err)
 	}
@@ -329,7 +330,7 @@ func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, e
 		return item, errors.New("the message is nil")
 	}
 	name, fields := castName(v.Type())
-	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
+	if l, known := leftover.New[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
 		return item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
 	item, err = newItem(ctx, "the message", name, v)
@@ -337,7 +338,7 @@ func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, e
 	return item, err
 }
 
-// castName returns the arguments with which banyan.NewLeftover finds a type, if that is registered.
+// castName returns the arguments with which leftover.New finds a type, if that is registered.
 func castName(t reflect.Type) (name string, fields int) {
 	name, form, ok := typereg.Name(t)
 	switch {

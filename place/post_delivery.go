@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/itemcodec"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -142,7 +143,7 @@ func (m delivery[S]) deliver(a *activation, state S, self *banyan.Self) (isNew b
 			}
 			return a.machine.runStep(func() error { return handle(state, self) })
 		}
-		l, ok := banyan.NewLeftover[S](m.Post.Name, m.Post.Fields)
+		l, ok := leftover.New[S](m.Post.Name, m.Post.Fields)
 		if !ok {
 			return otherBuildError{fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())}
 		}

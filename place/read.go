@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -153,7 +153,7 @@ func listAll(ctx context.Context, r lister, q store.Query, yield func(store.Posi
 		switch {
 		case err != nil:
 			return err
-		case page.Incomplete > 0 && waited < indexGrace && pace.Sleep(ctx, indexGrace/5):
+		case page.Incomplete > 0 && waited < indexGrace && backoff.Sleep(ctx, indexGrace/5):
 			waited += indexGrace / 5
 			continue
 		case page.Incomplete > 0:

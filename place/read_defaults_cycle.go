@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // A first read waits for the key's constructor. If that constructor waits for the reader, the defaults cannot exist
@@ -68,9 +69,7 @@ func (c readerChain) hasConstructor(a *activation) bool {
 // awaitCycle returns errConstructorWaits once the constructor of key waits for the reader, or nil when ctx is done.
 func (l *localKind) awaitCycle(ctx context.Context, key string, reader readerChain) error {
 	for probes := 1; ; probes++ {
-		select {
-		case <-time.After(backoff(probes, firstCycleProbe, lastCycleProbe)):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, backoff.Nth(probes-1, firstCycleProbe, lastCycleProbe)) {
 			return nil
 		}
 		probe := defaultsQuery{Key: key, Chain: hooks.Waiters(ctx, reader), Probe: true}

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -62,7 +63,7 @@ func castType[S any](stored string) *reminderType {
 	if slash < 0 || err != nil {
 		return nil
 	}
-	l, known := banyan.NewLeftover[S](stored[:slash], fields)
+	l, known := leftover.New[S](stored[:slash], fields)
 	if !known {
 		return nil
 	}

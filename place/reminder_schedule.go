@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -21,7 +22,7 @@ const (
 )
 
 func (w *wakeups) sampleSchedules(ctx context.Context) {
-	for pace.Sleep(ctx, sampleDelay) {
+	for backoff.Sleep(ctx, sampleDelay) {
 		seen := map[string]bool{}
 		keys, err := w.s.tenure.store.Sample(ctx, func(r store.Record, _ int64) bool {
 			before := len(seen)
@@ -70,7 +71,7 @@ func (w *wakeups) reschedule(ctx context.Context, name, spec string) {
 		for after := ""; ctx.Err() == nil; {
 			keys, last, err := w.s.tenure.store.Keys(ctx, after, outdated)
 			if err != nil {
-				pace.Sleep(ctx, pace.ScanRetry)
+				backoff.Sleep(ctx, pace.ScanRetry)
 				continue
 			}
 			w.start(ctx, keys, true)

@@ -5,6 +5,8 @@ package place
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -20,7 +22,7 @@ type retryPace struct{ waiting atomic.Int64 }
 // begin returns the pause of a message after one or more tries. The caller calls end when that is over.
 func (r *retryPace) begin(tries int) time.Duration {
 	limit := time.Duration(r.waiting.Add(1)) * pausePerWaiter
-	return backoff(tries, firstPause, min(max(limit, lastPause), longestPause))
+	return backoff.Nth(tries-1, firstPause, min(max(limit, lastPause), longestPause))
 }
 
 func (r *retryPace) end() { r.waiting.Add(-1) }

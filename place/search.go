@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // placers are the nodes of this program that take part, for destinations that are known before any node is.
@@ -39,7 +41,7 @@ const (
 type sought interface {
 	title() string
 	whereIs() (banyan.Atom, bool)
-	changes() *banyan.Latch // opens when that has changed
+	changes() *pace.Latch // opens when that has changed
 	placer() *Placer
 }
 
@@ -52,7 +54,7 @@ func (s *slot) whereIs() (banyan.Atom, bool) {
 	return h.PID.Node, ok
 }
 
-func (s *slot) changes() *banyan.Latch { return s.news.Wait() }
+func (s *slot) changes() *pace.Latch { return s.news.Wait() }
 
 // search looks for the node that has the place, for one try of one message.
 type search struct {
@@ -87,7 +89,7 @@ func (w *search) next(ctx context.Context) (banyan.Atom, error) {
 }
 
 // wait waits for a change; if the process is somewhere, for a moment only: there may be a link to that node then.
-func (w *search) wait(ctx context.Context, changed *banyan.Latch, somewhere bool) error {
+func (w *search) wait(ctx context.Context, changed *pace.Latch, somewhere bool) error {
 	if !somewhere {
 		return changed.Wait(w.bound(ctx))
 	}
@@ -97,7 +99,7 @@ func (w *search) wait(ctx context.Context, changed *banyan.Latch, somewhere bool
 
 // rest waits for a change, but no longer than the usual pause or that of the node's retryPace. The error is that ctx
 // is done, or an exit signal.
-func (w *search) rest(ctx context.Context, changed *banyan.Latch, tries int, usual time.Duration) error {
+func (w *search) rest(ctx context.Context, changed *pace.Latch, tries int, usual time.Duration) error {
 	retries := &w.at.placer().retries
 	paced := retries.begin(tries)
 	defer retries.end()
@@ -132,7 +134,7 @@ func (p *Placer) reaches(node banyan.Atom) bool {
 	if node == p.node.Name() {
 		return true
 	}
-	version := p.node.NodesVersion()
+	version := hooks.NodesVersion(p.node)
 	l := p.links.Load()
 	if l == nil || l.version != version {
 		l = &links{version, map[banyan.Atom]bool{}}
@@ -156,12 +158,7 @@ func (p *Placer) reaches(node banyan.Atom) bool {
 }
 
 // pause is how long a message waits after so many tries.
-func pause(tries int) time.Duration { return backoff(tries, firstPause, lastPause) }
-
-// backoff returns the wait after one or more failures in a row. It doubles from first up to limit.
-func backoff(failures int, first, limit time.Duration) time.Duration {
-	return min(first<<min(failures-1, 10), limit)
-}
+func pause(tries int) time.Duration { return backoff.Nth(tries-1, firstPause, lastPause) }
 
 // pauses are those of all tries of a message so far.
 func pauses(tries int) (sum time.Duration) {

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -66,8 +68,8 @@ type entity struct {
 type agenda struct {
 	queuedAt  time.Time // since when it has waited for the budget of starts, or zero
 	deletions []deletion
-	left      []banyan.Leftover // casts that follow those of the activation
-	unblock   func()            // frees the slot of the wake-up that started the activation
+	left      []turn.Leftover // casts that follow those of the activation
+	unblock   func()          // frees the slot of the wake-up that started the activation
 	retries   map[string]reminderRetry
 
 	err      error // of the last start
@@ -228,7 +230,7 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 // do runs f as a turn of the shard. It may be called from any goroutine.
 func (s *shard) do(f func()) { hooks.Do(s.self, f) }
 
-func (s *shard) collected(left map[string][]banyan.Leftover) {
+func (s *shard) collected(left map[string][]turn.Leftover) {
 	s.collecting = false
 	for key, list := range left {
 		e := s.entity(key)
@@ -270,7 +272,7 @@ func (e *entity) retryAt(limit time.Duration) time.Time {
 	if e.agenda == nil || e.agenda.failures == 0 {
 		return time.Time{}
 	}
-	return e.todo().failedAt.Add(backoff(e.todo().failures, firstStartRetry, limit))
+	return e.todo().failedAt.Add(backoff.Nth(e.todo().failures-1, firstStartRetry, limit))
 }
 
 // serves returns the process that a caller may send to now.
@@ -378,7 +380,7 @@ func (s *shard) start(e *entity, why purpose) {
 	if why == forDelete && s.kind.d.saving == unsaved {
 		e.todo().left = nil
 	}
-	var left []banyan.Leftover
+	var left []turn.Leftover
 	if why == forMessage || why == forReminder || why == forDelete {
 		left, e.todo().left = e.todo().left, nil
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // A leaving shard stops all its entities between turns, and lets new callers wait for the next holder. But a running
@@ -154,7 +155,7 @@ func (s *shard) leaveIfEmpty() {
 	if s.leaving == nil || s.live > 0 || s.collecting || s.leaving.delivering {
 		return
 	}
-	left := map[string][]banyan.Leftover{}
+	left := map[string][]turn.Leftover{}
 	for key, e := range s.entities {
 		s.checkIn(e, 0)
 		for _, d := range e.todo().deletions {

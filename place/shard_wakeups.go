@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -186,7 +187,7 @@ func (w *wakeups) loadHints(ctx context.Context) {
 			}
 			return
 		}
-		if !pace.Sleep(ctx, pace.ScanRetry) {
+		if !backoff.Sleep(ctx, pace.ScanRetry) {
 			return
 		}
 	}
@@ -296,7 +297,7 @@ func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 func (w *wakeups) indexExpiry(ctx context.Context) error {
 	for {
 		done, _ := w.s.tenure.store.IndexExpiry(ctx, func(keys []string) { w.wake(ctx, keys) })
-		if done || !pace.Sleep(ctx, expiryRecheck) {
+		if done || !backoff.Sleep(ctx, expiryRecheck) {
 			return nil
 		}
 	}

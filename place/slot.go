@@ -13,9 +13,11 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -245,7 +247,7 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 	s.moved(s.failure.explain(errors.New("it failed to start on that node")))
 	s.back = !token.Valid()
 	if !s.back { // who has lost it may take it back
-		s.p.leaveCasts(t, map[string][]banyan.Leftover{"": left})
+		s.p.leaveCasts(t, map[string][]turn.Leftover{"": left})
 		s.letGo(self, t)
 	}
 	return err
@@ -253,7 +255,7 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 
 // keep activates the process again each time that it exits, until it does so too often, the place is lost, or the node
 // no longer wants it. It returns the casts that were not handled.
-func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err error) {
+func (s *slot) keep(self *banyan.Self, t *tenure) (left []turn.Leftover, err error) {
 	var starts []time.Time // the last ones
 	failed := 0            // starts, one after the other
 	sources, moveErr := s.arrival()
@@ -330,7 +332,7 @@ func (s *slot) bar(took time.Duration) {
 		s.penalty = 0
 	}
 	others := time.Duration(len(s.p.candidates(s.d)) - 1)
-	s.penalty = min(max(2*s.penalty, firstPenalty, others*took), lastPenalty)
+	s.penalty = backoff.Next(s.penalty, max(firstPenalty, others*took), lastPenalty)
 	s.barred = now.Add(s.penalty)
 	logqueue.Of(s.p.node).Error("place: process keeps exiting, another node may take over", "name", s.d.name, "for", s.penalty)
 }

@@ -11,7 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -206,7 +205,7 @@ func (f *startFailure) set(err error) {
 // explain adds the start error to the error of a caller that did not find the process.
 func (f *startFailure) explain(err error) error {
 	if last := f.last.Load(); last != nil {
-		return turn.Verdict{Err: fmt.Errorf("%w; its last start on this node failed: %w", err, banyan.Nested(*last))}
+		return turn.Verdict{Err: fmt.Errorf("%w; its last start on this node failed: %w", err, hooks.Nested(*last))}
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -69,7 +70,7 @@ func (o *outbox[L]) run(ctx context.Context, send func(ctx context.Context, seq 
 		for batch := o.take(); len(batch) > 0; batch = o.take() {
 			seq := o.batches.Add(1)
 			for tries := 1; send(ctx, seq, batch) != nil; tries++ {
-				if !pace.Sleep(ctx, pause(tries)) {
+				if !backoff.Sleep(ctx, pause(tries)) {
 					return
 				}
 			}

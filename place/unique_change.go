@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/indexing"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -89,7 +90,7 @@ func (l *localKind) retrySample(ctx context.Context, take func(context.Context) 
 		attempt, cancel := context.WithTimeout(ctx, store.Timeout)
 		err := take(attempt)
 		cancel()
-		if err == nil || l.sampleDelay >= sampleTime || !pace.Sleep(ctx, pace.ScanRetry) {
+		if err == nil || l.sampleDelay >= sampleTime || !backoff.Sleep(ctx, pace.ScanRetry) {
 			return err
 		}
 		l.sampleDelay += time.Since(began)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -117,7 +118,7 @@ func (s *claimSet) take(ctx context.Context, values []store.IndexEntry, share bo
 		if errors.Is(err, ErrIndexIncomplete) {
 			return &indexRefusal{fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err), a.name}
 		}
-		if err != nil && !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
+		if err != nil && !backoff.Sleep(ctx, rand.N(backoff.Nth(tries-1, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
 			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))
 		}
 	}
@@ -398,7 +399,7 @@ func (r *registrar) release(abandoned ...store.Release) {
 
 func (r *registrar) work() {
 	ctx, shard := r.c.Context(), r.c.t.store
-	for pace.Sleep(ctx, pace.ScanRetry) {
+	for backoff.Sleep(ctx, pace.ScanRetry) {
 		r.mu.Lock()
 		wanted, abandoned := r.wanted, r.abandoned
 		r.working, r.wanted, r.abandoned = wanted, false, nil
@@ -465,7 +466,7 @@ func (r *registrar) sweep() {
 				return
 			}
 		}
-		for after := (store.IndexEntry{}); ctx.Err() == nil; pace.Sleep(ctx, pace.ScanRetry) {
+		for after := (store.IndexEntry{}); ctx.Err() == nil; backoff.Sleep(ctx, pace.ScanRetry) {
 			page, _ := r.l.space.Claims(ctx, false, after)
 			if len(page) == 0 {
 				break

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -333,7 +334,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 				runtime.Gosched()
 			}
 		}
-		pace.Sleep(ctx, min(max(time.Duration(len(due))*perWatcher, minWatchPause), maxWatchPause)-time.Since(began))
+		backoff.Sleep(ctx, min(max(time.Duration(len(due))*perWatcher, minWatchPause), maxWatchPause)-time.Since(began))
 	}
 }
 
@@ -346,7 +347,7 @@ func persist[T any](ctx context.Context, read func(context.Context) (T, error)) 
 		if err == nil || !isUnavailable(err) && ctx.Err() == nil {
 			return stored, err
 		}
-		if !pace.Sleep(ctx, watchRetry) {
+		if !backoff.Sleep(ctx, watchRetry) {
 			return stored, fmt.Errorf("the database has been unavailable from this node for %v: %w", watchTimeout, err)
 		}
 	}
@@ -371,7 +372,7 @@ func (s *subscription) listen(ctx context.Context, changed chan<- notification) 
 		} else {
 			// The shard may have moved. No stamp is 0, so its holder answers the next query immediately.
 			node, m.Seen, failures = "", 0, failures+1
-			pace.Sleep(ctx, backoff(failures, minWatchPause, lastListenWait))
+			backoff.Sleep(ctx, backoff.Nth(failures-1, minWatchPause, lastListenWait))
 		}
 		select {
 		case changed <- n:

@@ -163,7 +163,7 @@ func observeRead(ctx context.Context, to string, query reflect.Value, reply turn
 		return Permanent(errReadLost)
 	}
 	reflect.ValueOf(reply).Elem().SetZero()
-	return banyan.Nested(decodeOutcome(earlier, reply))
+	return hooks.Nested(decodeOutcome(earlier, reply))
 }
 
 var errReadLost = fmt.Errorf("%w: an earlier run of this work has read this and then changed it, and what it read was too "+

@@ -23,7 +23,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/live"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 const (
@@ -39,7 +41,7 @@ type broker struct {
 	node   *banyan.Node
 	counts *live.Counts
 	// started is not a sync.Once, because handlers that wait for a mutex keep the workers that the start needs.
-	started banyan.Latch
+	started pace.Latch
 	ref     banyan.Ref[*broker] // valid once started
 	err     error               // valid once started
 
@@ -103,7 +105,7 @@ func brokerFor(ctx context.Context, k key) (*broker, error) {
 		if b.err != nil {
 			brokers.CompareAndDelete(node, b)
 		} else {
-			node.AtStopUntil(b.done, b.flush)
+			friend.Of[banyan.Node]().AtStopUntil(node, b.done, b.flush)
 		}
 		b.started.Open()
 	}

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -192,13 +193,10 @@ func (p *peer) markLost(k key) {
 // send is the goroutine that sends to one peer until it is dropped.
 func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 	to := banyan.At[*broker](brokerName, p.node)
-	backoff := minBackoff
+	delay := minBackoff
 	pause := func() {
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
-		}
-		backoff = min(2*backoff, maxBackoff)
+		backoff.Sleep(ctx, delay)
+		delay = min(2*delay, maxBackoff)
 	}
 	for ctx.Err() == nil {
 		b.mu.Lock()
@@ -236,10 +234,10 @@ func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 		p.sending, p.reporting = nil, nil
 		b.mu.Unlock()
 		if accepted {
-			backoff = minBackoff
+			delay = minBackoff
 			continue
 		}
-		if backoff == maxBackoff && ctx.Err() == nil {
+		if delay == maxBackoff && ctx.Err() == nil {
 			logqueue.Of(b.node).Warn("pubsub send failed", "peer", string(p.node), "error", err)
 		}
 		pause()

@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/pg"
 )
 
@@ -50,7 +51,7 @@ func NewPhoenixTopics[T any](name string) *Topics[T] {
 type bridge struct {
 	broker  *broker
 	family  string
-	started banyan.Latch
+	started pace.Latch
 	sender  banyan.Ref[*bridgeSender] // valid once started
 	err     error                     // valid once started
 
@@ -114,7 +115,7 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 	// The first message must find the Elixir nodes that are connected already, and their whole pools must find this
 	// node.
 	for began := time.Now(); time.Since(began) < peerWait && !br.knowsAllNodes(self); {
-		var never banyan.Latch
+		var never pace.Latch
 		_ = never.Wait(banyan.Within(self, 5*time.Millisecond)) // a pause that gives the worker away
 	}
 	groups, err := phoenixScope.Groups(self)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/succession"
 )
 
@@ -140,9 +141,7 @@ func push(ctx context.Context, to banyan.PID, m any) error { //lint:any as for b
 		if !errors.Is(err, banyan.ErrMailboxFull) && !errors.Is(err, banyan.ErrNodeBusy) {
 			return err
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, delay) {
 			return ctx.Err()
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/pubsub"
 )
 
@@ -391,10 +392,10 @@ func TestIdleCostsNothing(t *testing.T) {
 		node := w.Node(name(0))
 		pid, _ := node.Whereis("banyan_pubsub")
 		before, _ := node.Info(pid)
-		calls := node.CallTotals()
+		calls := friend.Of[banyan.Node]().CallTotals(node)
 		pass(time.Hour)
-		if after, _ := node.Info(pid); after.Turns != before.Turns || node.CallTotals() != calls {
-			t.Errorf("%d turns; calls %+v, were %+v", after.Turns-before.Turns, node.CallTotals(), calls)
+		if after, _ := node.Info(pid); after.Turns != before.Turns || friend.Of[banyan.Node]().CallTotals(node) != calls {
+			t.Errorf("%d turns; calls %+v, were %+v", after.Turns-before.Turns, friend.Of[banyan.Node]().CallTotals(node), calls)
 		}
 	})
 }

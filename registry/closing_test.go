@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/test/warnings"
 	"github.com/banyan-go/banyan/place"
@@ -26,7 +27,7 @@ type meter struct {
 	statem.Machine[bool]
 	handled atomic.Int64
 	reason  error // of Terminate
-	stopped banyan.Latch
+	stopped pace.Latch
 }
 
 func (m *meter) Terminate(_ *banyan.Self, reason error) {

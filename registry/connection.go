@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -63,7 +64,7 @@ func (r *Registry[S]) Serve(ctx context.Context, key string, conn io.Closer, sta
 	var process banyan.Ref[S]
 	c := &connection{keys: r.keys, key: key, opened: pressure.Arrival(ctx)}
 	spawn := func(keeper *banyan.Self) (_ banyan.PID, err error) {
-		child := banyan.Supervised(&banyan.Child{ID: r.keys.nameOf(key)})
+		child := nodeHooks.Supervised(&procinfo.Child{ID: r.keys.nameOf(key)})
 		process, err = banyan.SpawnState(keeper, state, banyan.Linked(), child)
 		return process.PID(), err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/roster/internal/replica"
@@ -94,8 +95,8 @@ type agent struct {
 
 	reservations map[digest]*reservation
 
-	writes []*write        // oldest first
-	drains []*banyan.Latch // opened when no key is left to hand over
+	writes []*write      // oldest first
+	drains []*pace.Latch // opened when no key is left to hand over
 }
 
 type flushNow struct{}
@@ -246,7 +247,7 @@ func (a *agent) flush() {
 
 // awaitHandover delays a drain until other nodes have claimed the keys, and have the casts of the local processes.
 func (a *agent) awaitHandover(ctx context.Context) error {
-	var done banyan.Latch
+	var done pace.Latch
 	defer context.AfterFunc(a.self.Context(), done.Open)()
 	hooks.Do(a.self, func() {
 		a.drains = append(a.drains, &done)

@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // A node claims a key before it starts it, and starts it when all present peers have acknowledged the claim and none
@@ -68,7 +69,7 @@ type child struct {
 	notBefore time.Time
 	usedAt    time.Time // as of its last failure, when it got here or last handled a message
 
-	seen      banyan.Child    // for the observer
+	seen      procinfo.Child  // for the observer
 	history   *ops.KeyHistory // likewise; nil until it fails
 	timer     *banyan.Timer
 	announced run
@@ -125,6 +126,7 @@ func (a *agent) survey(key string) survey {
 
 func (a *agent) reconcileAll(now time.Time) {
 	confirmed := a.confirmed()
+	// Claims are in the order of their rounds. Those that all peers have acknowledged may now start.
 	for a.settled && len(a.unconfirmed) > 0 && a.unconfirmed[0].round <= confirmed {
 		a.dirty[a.unconfirmed[0].key] = true
 		a.unconfirmed = a.unconfirmed[1:]
@@ -135,6 +137,7 @@ func (a *agent) reconcileAll(now time.Time) {
 		}
 		a.dirty = map[string]bool{}
 	}
+	// The steps above may have freed slots for constructors.
 	for len(a.queued) > 0 && a.starting < maxStarting {
 		c := a.queued[0]
 		a.queued = a.queued[1:]
@@ -149,12 +152,12 @@ func (a *agent) reconcile(key string, confirmed round, now time.Time) {
 	s := a.survey(key)
 	c := a.children[key]
 	if c == nil && args != nil && s.owner == a.view.self && a.settled {
-		c = &child{key: key, args: args, usedAt: now, seen: banyan.Child{ID: key}}
+		c = &child{key: key, args: args, usedAt: now, seen: procinfo.Child{ID: key}}
 		a.children[key] = c
 	}
 	if c != nil {
 		for a.advance(c, args, s, confirmed, now) {
-			s = a.survey(key)
+			s = a.survey(key) // this node's own run is a part of it
 		}
 		a.announceRun(c)
 		if c.phase == idle && c.failures == 0 && c.parcel == nil {
@@ -176,7 +179,7 @@ func (a *agent) announceRun(c *child) {
 func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now time.Time) bool {
 	outdated := !bytes.Equal(c.args, args)
 	mine := s.owner == a.view.self
-	unwanted := outdated || !mine && s.ownerRun.Held
+	claimedByOwner := !mine && s.ownerRun.Held
 	c.superseded = c.superseded || outdated
 	if c.abandoned && c.phase >= starting {
 		a.stopAtOnce(c, now)
@@ -184,7 +187,9 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 	}
 	switch c.phase {
 	case idle:
-		if outdated || c.failures > 0 && now.Sub(c.since) >= pardonAfter {
+		// Failures count only against the arguments that caused them, and not for ever.
+		pardoned := c.failures > 0 && now.Sub(c.since) >= pardonAfter
+		if outdated || pardoned {
 			c.args = args
 			c.forgetFailures()
 			return true
@@ -210,21 +215,21 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 			a.enter(c, idle, now)
 			return true
 		}
-		ownerTakesIt := s.owner != "" && (a.settled || s.ownerRun.Held || !c.granted) // in a minority it could not
-		if outdated || !mine && (ownerTakesIt || a.shutdown.begun) {
+		if outdated || a.yields(c, s) {
 			a.enter(c, idle, now)
 			return true
 		}
-		if c.ready && now.Sub(c.readyAt) >= slowStart {
+		if c.ready && now.Sub(c.readyAt) >= slowStart { // its old process is slow to stop: let others use the slot
 			a.uncount(c)
 		}
-		if c.granted || a.settled && c.claimedIn <= confirmed {
+		acknowledged := a.settled && c.claimedIn <= confirmed
+		if c.granted || acknowledged {
 			a.startWhenDue(c, s.heldElsewhere, now)
 		}
 	case starting:
 		if now.Sub(c.since) >= slowStart {
 			a.uncount(c)
-			if unwanted || c.interrupted || a.startIsUseless(c, s, now) {
+			if outdated || claimedByOwner || c.interrupted || a.startIsUseless(c, s, now) {
 				a.abortStart(c, now)
 			}
 		}
@@ -242,14 +247,33 @@ func (a *agent) advance(c *child, args []byte, s survey, confirmed round, now ti
 		if c.failures > 0 {
 			a.wakeAt(c, c.since.Add(stableAfter))
 		}
-		if a.decl.idle > 0 && (c.failures == 0 || c.attempt.usedAt().Add(a.decl.idle).Before(c.since.Add(stableAfter))) {
-			a.wakeWhenIdle(c, now)
+		if a.decl.idle > 0 {
+			// A child has one timer, which is set for whichever comes first.
+			idleFirst := c.attempt.usedAt().Add(a.decl.idle).Before(c.since.Add(stableAfter))
+			if c.failures == 0 || idleFirst {
+				a.wakeWhenIdle(c, now)
+			}
 		}
 	case stopping:
 		goal := a.goal(c, args, s, now)
 		a.continueStop(c, goal, a.exitReason(c, args, s, goal), now)
 	}
 	return false
+}
+
+// yields reports whether this node should give up its claim to a key.
+func (a *agent) yields(c *child, s survey) bool {
+	if s.owner == a.view.self {
+		return false
+	}
+	if a.shutdown.begun {
+		return true
+	}
+	if s.owner == "" { // all nodes drain
+		return false
+	}
+	// A key that has run here stays until the owner can take it, which one in a minority cannot.
+	return a.settled || s.ownerRun.Held || !c.granted
 }
 
 func (a *agent) claim(c *child, s survey, now time.Time) {
@@ -299,7 +323,7 @@ func (a *agent) startWhenDue(c *child, heldElsewhere bool, now time.Time) {
 		a.enter(c, starting, now)
 		a.start(c)
 		a.wakeAt(c, now.Add(slowStart))
-	case !c.ready:
+	case !c.ready: // the holder stops its process only when it sees this
 		c.ready, c.readyAt = true, now
 		a.count(c)
 		a.wakeAt(c, now.Add(slowStart))

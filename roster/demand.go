@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -77,7 +78,7 @@ func (s *Single[S]) String() string { return s.d.name }
 
 // demand asks the agent to add a key, and returns when the directory has it. It is called on any goroutine.
 func (a *agent) demand(ctx context.Context, key string) error {
-	var done banyan.Latch
+	var done pace.Latch
 	var err error
 	hooks.Do(a.self, func() {
 		err = a.addUnlessPresent(key)
@@ -187,7 +188,8 @@ func (a *agent) wakeWhenIdle(c *child, now time.Time) {
 
 // removeUnused removes a key whose process is not running, unless casts wait for it.
 func (a *agent) removeUnused(c *child) {
-	if c.superseded || c.abandoned || c.parcel != nil && len(c.parcel.casts) > 0 {
+	hasCasts := c.parcel != nil && len(c.parcel.casts) > 0
+	if c.superseded || c.abandoned || hasCasts {
 		return
 	}
 	if a.keys.Get(c.key).Data != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/alarmhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/roster/internal/replica"
 )
 
@@ -60,10 +61,10 @@ type directory struct {
 	obstacle      error
 	obstacleSince time.Time // valid if obstacle is not nil
 	writer        banyan.Atom
-	failing       map[string]bool          // the keys whose location is failing
-	keys          map[string]location      // nil until the first agent starts
-	waiting       map[string]*banyan.Latch // by key, opened when that changes; "" for those who wait for joined
-	stopping      map[string]banyan.PID    // by key, the local processes that are withdrawn
+	failing       map[string]bool        // the keys whose location is failing
+	keys          map[string]location    // nil until the first agent starts
+	waiting       map[string]*pace.Latch // by key, opened when that changes; "" for those who wait for joined
+	stopping      map[string]banyan.PID  // by key, the local processes that are withdrawn
 	withdrawn     []withdrawal
 	kept          *replica.Map // from the last agent, if it has stopped in order
 
@@ -194,11 +195,11 @@ func (d *directory) wakeAll() {
 // wait waits for a change of a key. It is called with mu held, and releases it meanwhile.
 func (d *directory) wait(ctx context.Context, key string) error {
 	if d.waiting == nil {
-		d.waiting = map[string]*banyan.Latch{}
+		d.waiting = map[string]*pace.Latch{}
 	}
 	latch := d.waiting[key]
 	if latch == nil {
-		latch = &banyan.Latch{}
+		latch = &pace.Latch{}
 		d.waiting[key] = latch
 	}
 	d.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/epmd"
 	"github.com/banyan-go/banyan/internal/errno"
 	"github.com/banyan-go/banyan/internal/friend"
 )
@@ -147,7 +147,8 @@ func (a *agent) mayBegin() bool {
 		a.search.done, a.search.unreached = false, nil
 		return false
 	}
-	if !a.search.running && (!a.search.done || a.ticked) {
+	isDue := !a.search.done || a.ticked // a finished search is repeated once for each tick
+	if isDue && !a.search.running {
 		a.startSearch()
 	}
 	return a.search.done && len(a.search.unreached) == 0

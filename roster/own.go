@@ -35,9 +35,12 @@ func (t *attempt) postponedEvents() []banyan.Message {
 }
 
 // postponedCasts returns the casts of postponedEvents. Those of timers and timeouts count only if they can move.
-func (t *attempt) postponedCasts() (casts []banyan.Leftover) {
+func (t *attempt) postponedCasts() (casts []turn.Leftover) {
 	for _, event := range t.postponedEvents() {
-		if cast, ok := hooks.LeftoverOf(event); ok && (!hooks.FromTimer(cast) || t.machineMoves && t.timerMoves(cast)) {
+		cast, ok := hooks.LeftoverOf(event)
+		switch {
+		case !ok:
+		case !hooks.FromTimer(cast), t.machineMoves && t.timerMoves(cast):
 			casts = append(casts, cast)
 		}
 	}
@@ -54,15 +57,15 @@ func (t *attempt) leavePostponed() {
 }
 
 // leaveMailbox gets the casts that are still queued when a process exits without a departure.
-func (t *attempt) leaveMailbox(leftovers []banyan.Leftover) {
+func (t *attempt) leaveMailbox(leftovers []turn.Leftover) {
 	if t.passesOn.Load() {
 		t.leaveQueued(leftovers)
 	}
 }
 
 // leaveQueued passes on the timers and the mailbox, except what is meant only for this process.
-func (t *attempt) leaveQueued(leftovers []banyan.Leftover) {
-	var casts []banyan.Leftover
+func (t *attempt) leaveQueued(leftovers []turn.Leftover) {
+	var casts []turn.Leftover
 	for _, l := range leftovers {
 		switch {
 		case hooks.FromTimer(l):
@@ -75,7 +78,7 @@ func (t *attempt) leaveQueued(leftovers []banyan.Leftover) {
 }
 
 // leave adds casts to those for the successor.
-func (t *attempt) leave(leftovers []banyan.Leftover) {
+func (t *attempt) leave(leftovers []turn.Leftover) {
 	casts, err := leftover.Pack(leftovers)
 	if err != nil {
 		t.agent.log.Error("casts lost: they cannot be sent to another node", "key", t.key, "error", err)

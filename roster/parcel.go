@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/leftover"
-	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // A node that releases a key says in the same update that it has a parcel for it. Whichever node starts the key next
@@ -63,7 +63,7 @@ func (t *attempt) inherit(self *banyan.Self) {
 		t.agent.log.Error("casts lost: this build cannot decode them",
 			"key", t.key, "messages", len(t.inherited.casts)-len(leftovers), "error", failure)
 	}
-	self.Inherit(leftovers)
+	hooks.Inherit(self, leftovers)
 }
 
 // fetchParcel asks for the next part of a parcel: first its state, then its casts. It may be repeated.
@@ -102,7 +102,8 @@ func (m fetchParcel) Call(a *agent, _ *banyan.Self) (parcelPart, error) {
 		state.Data, state.Timers = state.Data[:partSize], nil
 		return parcelPart{State: state, More: true}, nil
 	}
-	if m.Offset > 0 || m.StateOffset > 0 && len(state.Data) == 0 { // an earlier part has had them
+	stateWasSent := m.StateOffset > 0 && len(state.Data) == 0
+	if m.Offset > 0 || stateWasSent { // the timers went with the end of the state
 		state.Timers = nil
 	}
 	end := m.Offset
@@ -140,7 +141,7 @@ func fetchFrom(ctx context.Context, holder banyan.PID, key string) (contents, er
 		part, err := banyan.Call(ctx, from, next, banyan.Timeout(fetchTimeout))
 		if err != nil {
 			failures++
-			if failures == fetchTries || errors.Is(err, banyan.ErrNoProcess) || !pace.Sleep(ctx, fetchPause) {
+			if failures == fetchTries || errors.Is(err, banyan.ErrNoProcess) || !backoff.Sleep(ctx, fetchPause) {
 				return contents{}, err
 			}
 			continue

@@ -71,10 +71,13 @@ func (a *agent) checkNodes() {
 		state := a.nodes[name]
 		p.suspect = state == nodeSuspect
 		switch {
-		case p.present(), p.state == absent && state == nodeReachable:
-		case state == nodeGone, state == nodeUnknown && a.members != nil, state != nodeReachable && !p.missing():
+		case p.present():
+		case p.state == absent && state == nodeReachable: // an agent that starts there will greet this one
+		case state == nodeGone, state == nodeUnknown && a.members != nil: // the membership has decided
 			a.dropPeer(p)
-		case state == nodeReachable && !p.inSession():
+		case state != nodeReachable && !p.missing(): // it has no keys, so dropping it needs no agreement
+			a.dropPeer(p)
+		case state == nodeReachable && !p.inSession(): // greet it
 			p.owed = owedUpdate
 			if p.monitor == (banyan.Reference{}) {
 				p.monitor = a.self.MonitorName(a.decl.processName(), name)
@@ -131,7 +134,8 @@ func (a *agent) peerDown(down banyan.Down) {
 // that has changed. So an idle roster is silent, and leaves it to the membership to notice a lost node.
 func (a *agent) tickPeers() {
 	// A node that misses another needs this one's opinion of it.
-	askAll := a.members == nil || len(a.names(func(p *peer) bool { return p.present() && p.status.Missing > 0 })) > 0
+	doubting := a.names(func(p *peer) bool { return p.present() && p.status.Missing > 0 })
+	askAll := a.members == nil || len(doubting) > 0
 	for _, p := range a.peers {
 		p.silence++
 		if p.missing() {
@@ -146,7 +150,8 @@ func (a *agent) tickPeers() {
 		if quiet {
 			p.silence = 0
 		}
-		if p.inSession() && (!quiet || p.sentVersion != a.version) {
+		hasQuestion := !quiet || p.sentVersion != a.version
+		if p.inSession() && hasQuestion {
 			p.postpone(payload{wantsAck: true})
 		}
 		if p.state == absent && p.silence == warnAfter {
@@ -160,7 +165,7 @@ func (a *agent) settle(at time.Time) {
 	for _, p := range a.peers {
 		if !p.missing() {
 			p.missedIn, p.missedFor, p.dead = 0, 0, false
-		} else if p.missedIn == 0 {
+		} else if p.missedIn == 0 { // ask the others in this round whether they still see it
 			p.missedIn = a.round
 			a.announce = true
 			a.probe(p)
@@ -197,7 +202,8 @@ func (a *agent) settle(at time.Time) {
 	for _, name := range now.Sees {
 		sites = append(sites, siteOf(name, a.peers[name].status))
 	}
-	if settled && !a.settled || !slices.Equal(sites, a.sites) {
+	hasSettled := settled && !a.settled
+	if hasSettled || !slices.Equal(sites, a.sites) { // any key may have another owner, or may start now
 		a.markAllDirty()
 	}
 	a.settled, a.sites = settled, sites
@@ -238,7 +244,10 @@ func (a *agent) obstacle() error {
 func (a *agent) writer() banyan.Atom {
 	var first banyan.Atom
 	for _, s := range a.sites {
-		if s.eligible && (first == "" || s.name < first) {
+		if !s.eligible {
+			continue
+		}
+		if first == "" || s.name < first {
 			first = s.name
 		}
 	}

@@ -6,15 +6,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/restart"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/supervisor"
@@ -42,7 +43,7 @@ type attempt struct {
 	goroutines atomic.Int32
 	report     atomic.Uint32 // a handover.Report
 	withdrawn  atomic.Bool
-	released   banyan.Latch
+	released   pace.Latch
 	left       atomic.Pointer[[]leftover.Cast] // set before a process that moves exits
 	passesOn   atomic.Bool                     // it was withdrawn for a successor, which gets its casts
 	ended      atomic.Bool
@@ -52,7 +53,7 @@ type attempt struct {
 	machine      turn.Machine[banyan.Message] // nil unless its state is a state machine; only its process uses it
 	machineMoves bool                         // it is part of the state that moves
 
-	timerMoves func(banyan.Leftover) bool // set after the constructor, if its state moves
+	timerMoves func(turn.Leftover) bool // set after the constructor, if its state moves
 
 	// For a key that can be idle.
 	used       atomic.Int64 // a time.Duration since began
@@ -134,7 +135,7 @@ func (a *agent) start(c *child) {
 	spec := a.decl.child(c.key, c.args, t)
 	holders := a.parcelHolders(c.key)
 	onCrash := banyan.OnCrash(func(r banyan.CrashReport) { t.crash.Store(&r) })
-	opts := []banyan.SpawnOption{banyan.Linked(), banyan.Supervised(&c.seen), onCrash}
+	opts := []banyan.SpawnOption{banyan.Linked(), hooks.Supervised(&c.seen), onCrash}
 	if a.decl.idle > 0 {
 		opts = append(opts, hooks.OnUse(t.noteUse))
 	}
@@ -192,7 +193,7 @@ func (a *agent) started(c *child, err error) {
 	c.stopTimer()
 	a.markDirty(c.key)
 	t := c.attempt
-	if err != nil || t.aborted {
+	if err != nil || t.aborted { // the parcel goes to the next start, here or elsewhere
 		unused := t.inherited
 		if t.stateRefused.Load() {
 			unused.state = packedState{}
@@ -233,7 +234,7 @@ func (a *agent) exited(pid banyan.PID, reason error) {
 	if left := c.attempt.left.Swap(nil); left != nil {
 		a.keepParcel(c, contents{casts: *left})
 	}
-	if c.attempt.stop.Phase <= handover.Quieting && !c.abandoned {
+	if c.attempt.stop.Phase <= handover.Quieting && !c.abandoned { // nobody has asked it to exit
 		a.failed(c, reason)
 		return
 	}
@@ -258,7 +259,7 @@ func (a *agent) failed(c *child, reason error) {
 	}
 	text := guard.ErrorText(guard.Sound(reason))
 	c.failures++
-	c.failure = fmt.Sprintf("on %s: %s", a.view.self, strings.ToValidUTF8(text[:min(len(text), maxFailureText)], ""))
+	c.failure = fmt.Sprintf("on %s: %s", a.view.self, clip.Text(text, maxFailureText))
 	c.history = &ops.KeyHistory{Restarts: int(c.seen.Restarts.Add(1)), LastError: c.failure, FailedAt: now}
 	if c.failures > 1 || !a.decl.restartsAtOnce {
 		c.delay = a.decl.backoff.Next(c.delay, 0)
@@ -267,7 +268,8 @@ func (a *agent) failed(c *child, reason error) {
 	a.enter(c, claimed, now)
 	a.removeIfFailsUnused(c, now)
 
-	if report == nil && (!banyan.Abnormal(reason) || errors.Is(reason, banyan.ErrNodeStopped)) {
+	isOrderly := !banyan.Abnormal(reason) || errors.Is(reason, banyan.ErrNodeStopped)
+	if report == nil && isOrderly { // there is nothing to log
 		return
 	}
 	times, say := a.failures.Count(text, now)

@@ -81,7 +81,7 @@ func New[S, A any](
 				err = t.constructed(self)
 			}
 			return state, err
-		}, append([]supervisor.ChildOption{supervisor.With(banyan.Leftovers(t.leaveMailbox))}, opts...)...)
+		}, append([]supervisor.ChildOption{supervisor.With(hooks.Leftovers(t.leaveMailbox))}, opts...)...)
 	}
 	r.d.bothSides = slices.ContainsFunc(opts, func(o supervisor.ChildOption) bool {
 		_, ok := o.(bothSides)

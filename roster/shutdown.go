@@ -113,7 +113,10 @@ func (a *agent) checkSuccessors(now time.Time) {
 
 // stranded reports whether this agent stops, and no other will take a key.
 func (a *agent) stranded(s survey) bool {
-	return a.shutdown.alone || a.shutdown.gaveUp && !s.ownerRun.Ready
+	if a.shutdown.alone {
+		return true
+	}
+	return a.shutdown.gaveUp && !s.ownerRun.Ready
 }
 
 // overdue reports whether parcels have waited too long: first for a successor, and then for a start on this node.
@@ -134,16 +137,21 @@ func (a *agent) takesBack(c *child, s survey) bool {
 
 // startIsUseless reports whether a slow constructor only delays the shutdown.
 func (a *agent) startIsUseless(c *child, s survey, now time.Time) bool {
-	return a.stranded(s) && (!c.final || now.Sub(c.since) >= a.successorWait())
+	if !a.stranded(s) {
+		return false
+	}
+	// A final start has a parcel to handle, and is worth as much time as a successor.
+	return !c.final || now.Sub(c.since) >= a.successorWait()
 }
 
 // abandonParcel drops a parcel that only delays the shutdown. It reports whether it has.
 func (a *agent) abandonParcel(c *child, s survey, now time.Time) bool {
+	cannotRunHere := c.final || a.givingWay
 	switch {
 	case !a.shutdown.begun || c.parcel == nil:
 		return false
 	case c.parcel.isFetched() && !s.heldElsewhere: // its successor has come and gone
-	case a.shutdown.alone && !s.heldElsewhere && (c.final || a.givingWay):
+	case a.shutdown.alone && !s.heldElsewhere && cannotRunHere: // nor anywhere else
 	case !a.overdue(now):
 		return false
 	}

@@ -123,7 +123,7 @@ func checkState(pointer reflect.Type) (typ *codec.Type, err error) {
 func (t *attempt) inheritState(pointer reflect.Value) error {
 	switch {
 	case t.stateErr != nil:
-	case !pointer.IsValid() || pointer.Kind() == reflect.Pointer && pointer.IsNil():
+	case !pointer.IsValid(), pointer.Kind() == reflect.Pointer && pointer.IsNil():
 		t.stateErr = errors.New("its state is nil")
 	case t.state == nil:
 		t.state, t.stateErr = t.openState(pointer)

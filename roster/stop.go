@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/leftover"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // This file gives package handover its facts, and applies its decisions.
@@ -152,7 +153,7 @@ type courier struct {
 	expires bool // it stops only if it is still idle
 }
 
-func (c courier) Accepts(casts []banyan.Leftover) bool {
+func (c courier) Accepts(casts []turn.Leftover) bool {
 	if c.withdrawn.Load() { // its successor no longer wants them
 		return false
 	}
@@ -182,4 +183,4 @@ func (c courier) Park() {
 	}
 }
 
-func (c courier) Take(leftovers []banyan.Leftover) { c.leaveQueued(leftovers) }
+func (c courier) Take(leftovers []turn.Leftover) { c.leaveQueued(leftovers) }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/rendezvous"
 )
 
@@ -28,7 +29,7 @@ func (a *agent) inheritStrikes(now time.Time) {
 			args:     a.keys.Get(key).Data,
 			since:    now,
 			failures: strikes * failuresPerStrike,
-			seen:     banyan.Child{ID: key},
+			seen:     procinfo.Child{ID: key},
 		}
 	}
 }

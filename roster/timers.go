@@ -22,7 +22,7 @@ type packedTimer struct {
 }
 
 // leaveTimer adds a pending timer, or the queued cast of one, to the state.
-func (t *attempt) leaveTimer(l banyan.Leftover) {
+func (t *attempt) leaveTimer(l turn.Leftover) {
 	if t.timerMoves == nil || !t.timerMoves(l) {
 		return
 	}
@@ -58,7 +58,7 @@ func (t *attempt) inheritTimers(self *banyan.Self) {
 	if t.state == nil || !t.inheritsState() {
 		return
 	}
-	var casts []banyan.Leftover
+	var casts []turn.Leftover
 	var timeouts []turn.Timeout[banyan.Message]
 	var failure error
 	for _, timer := range t.inherited.state.Timers {
@@ -78,7 +78,7 @@ func (t *attempt) inheritTimers(self *banyan.Self) {
 	if failure != nil {
 		t.agent.log.Error("timers lost: this build cannot decode them", "key", t.key, "error", failure)
 	}
-	self.Inherit(casts)
+	hooks.Inherit(self, casts)
 	if t.machineMoves && t.inherited.state.HasTimeouts {
 		t.machine.Continue(timeouts)
 	}

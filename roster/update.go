@@ -85,10 +85,15 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	}
 	a.flushSoon()
 	wasSynced := p.state == synced
+	lostSync := false
 	if m.Full != nil {
 		a.applyFull(p, m)
-	} else if wasSynced && (m.Prev != p.received || !a.applyChanges(p, m)) {
-		p.state = syncing
+	} else if wasSynced {
+		hasGap := m.Prev != p.received
+		lostSync = hasGap || !a.applyChanges(p, m)
+	}
+	if lostSync {
+		p.state = syncing // the next update asks for its whole state
 	}
 	p.silence = 0
 	p.received = m.Round
@@ -97,7 +102,7 @@ func (m update) Cast(a *agent, _ *banyan.Self) error {
 	if m.Clock != nil {
 		p.clock = m.Clock
 	}
-	if m.WantsAck || wasSynced && p.state == syncing {
+	if m.WantsAck || lostSync {
 		p.owed = max(p.owed, owedUpdate)
 	}
 	if m.Synced {

@@ -94,7 +94,12 @@ const (
 func (p *peer) inSession() bool { return p.state == syncing || p.state == synced }
 func (p *peer) present() bool   { return p.inSession() && !p.suspect && !p.silent() }
 func (p *peer) answers() bool   { return p.present() && !p.status.Stopping }
-func (p *peer) missing() bool   { return (p.inSession() || p.state == lost) && !p.present() }
+
+// missing reports whether the peer counts, but is not present.
+func (p *peer) missing() bool {
+	counts := p.inSession() || p.state == lost
+	return counts && !p.present()
+}
 
 func (p *peer) silent() bool {
 	if p.state == syncing {
@@ -129,7 +134,7 @@ func (v view) names(want func(*peer) bool) []banyan.Atom {
 func (v view) wins(supports func(*peer) bool) bool {
 	missing := v.names((*peer).missing)
 	if !slices.ContainsFunc(missing, func(name banyan.Atom) bool { return !v.peers[name].dead }) {
-		return true
+		return true // the dead run no keys
 	}
 	side := v.names(func(p *peer) bool { return v.votes(p) && supports(p) })
 	side = append(side, v.self)
@@ -166,7 +171,10 @@ func (v view) unseen() []banyan.Atom {
 			continue
 		}
 		for _, name := range p.status.Sees {
-			if other := v.peers[name]; name != v.self && (other == nil || !other.present()) {
+			if name == v.self {
+				continue
+			}
+			if other := v.peers[name]; other == nil || !other.present() {
 				names = append(names, name)
 			}
 		}
@@ -182,10 +190,10 @@ func (v view) mayDropMissing() bool {
 		if !p.missing() {
 			continue
 		}
-		if confirmed < p.missedIn {
+		if confirmed < p.missedIn { // a peer has not answered since, and may still see it
 			return false
 		}
-		if !p.dead && p.missedFor < takeoverWait {
+		if !p.dead && p.missedFor < takeoverWait { // it may not have given way yet
 			return false
 		}
 	}
@@ -198,10 +206,17 @@ func (v view) mayDropMissing() bool {
 // way, also waits for those that it has greeted, and does not begin on the minority side of a partition.
 func (v view) awaited(joined bool) []banyan.Atom {
 	names := v.names(func(p *peer) bool {
-		if !joined && (p.state == greeting && p.silence < maxSilence || p.present() && p.status.Missing > 0) {
+		switch {
+		case p.missing(), p.state == syncing: // it may hold keys that this node does not know of
 			return true
+		case p.answers() && p.acked == 0: // it does not have this node's claims yet
+			return true
+		case joined:
+			return false
+		case p.state == greeting: // it may run the roster, and have all keys
+			return p.silence < maxSilence
 		}
-		return p.missing() || p.state == syncing || p.answers() && p.acked == 0
+		return p.present() && p.status.Missing > 0 // it may be in a minority
 	})
 	names = append(names, v.unseen()...)
 	slices.Sort(names)
@@ -238,7 +253,9 @@ func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom
 	hash := rendezvous.Hash(key)
 	for _, site := range sites {
 		r := runOn(site.name)
-		s.heldElsewhere = s.heldElsewhere || r.Held && site.name != self
+		if r.Held && site.name != self {
+			s.heldElsewhere = true
+		}
 		if !r.PID.IsZero() {
 			s.running = r.PID
 		}
@@ -250,7 +267,8 @@ func surveyOf(key string, self banyan.Atom, sites []site, runOn func(banyan.Atom
 			continue
 		}
 		score := rendezvous.Score(hash, site.hash, site.weight)
-		if s.owner == "" || r.Strikes < s.ownerRun.Strikes || r.Strikes == s.ownerRun.Strikes && score > best {
+		winsTie := r.Strikes == s.ownerRun.Strikes && score > best
+		if s.owner == "" || r.Strikes < s.ownerRun.Strikes || winsTie {
 			s.owner, s.ownerRun, best = site.name, r, score
 		}
 	}

@@ -137,7 +137,11 @@ func (a *agent) answerWrites() {
 		a.writes[0] = nil
 		a.writes = a.writes[1:]
 		for _, c := range w.changes {
-			if a.keys.Outranked(c) && (w.exclusive || !bytes.Equal(a.keys.Get(c.Key).Data, c.Data)) {
+			if !a.keys.Outranked(c) {
+				continue
+			}
+			// Losing to a writer with the same arguments is no conflict, unless the key had to be new.
+			if w.exclusive || !bytes.Equal(a.keys.Get(c.Key).Data, c.Data) {
 				w.conflicts = append(w.conflicts, c.Key)
 			}
 		}

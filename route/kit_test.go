@@ -78,9 +78,9 @@ type refuse struct{}
 
 func (refuse) Call(*clerk, *banyan.Self) (int, error) { return 0, errRefused }
 
-type pace struct{ Takes time.Duration }
+type slowDown struct{ Takes time.Duration }
 
-func (m pace) Cast(c *clerk, _ *banyan.Self) error { c.takes = m.Takes; return nil }
+func (m slowDown) Cast(c *clerk, _ *banyan.Self) error { c.takes = m.Takes; return nil }
 
 type crash struct{}
 
@@ -90,7 +90,7 @@ func init() {
 	banyan.RegisterCall[job]("job")
 	banyan.RegisterCall[twice]("twice")
 	banyan.RegisterCall[refuse]("refuse")
-	banyan.RegisterCast[pace]("pace")
+	banyan.RegisterCast[slowDown]("pace")
 	banyan.RegisterCast[crash]("crash")
 	banyan.RegisterError("route_test.refused", errRefused)
 	route.Register("clerk", newClerk)

@@ -6,9 +6,10 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // State is what may be asked of a node.
@@ -40,126 +41,72 @@ type NodeInfo struct {
 	State  State
 }
 
-// Nodes tells which nodes there are: Links, a Static, or the members of a cluster by package route/members. A node that is not listed is gone. The methods may be called from anywhere, at every
-// message, and do not block.
-type Nodes interface {
+// nodeSource lists the nodes. One that is not listed is gone. The methods are called for every message, and do not
+// block. Tests have a source of their own.
+type nodeSource interface {
 	// List is the nodes now. The slice is not changed any more.
 	List() []NodeInfo
 	// Version changes with each change of the list. One that is always 0 says that it is not known; then routers look at the
 	// list when they look up their targets.
 	Version() uint64
-	// Watch sends a NodesChanged (or banyan.NodeUp, NodeDown, NodeDraining) to a process, now and then after each change, until it ends.
+	// Watch sends a nodesChanged (or banyan.NodeUp, NodeDown, NodeDraining) to a process, now and then after each change, until it ends.
 	Watch(self *banyan.Self) error
 }
 
-// NodesChanged is the message by which a process hears that Nodes.List has changed.
-type NodesChanged struct{}
+// nodesChanged tells a process that nodeSource.List has changed.
+type nodesChanged struct{}
 
-// links is the nodes that this node has a link to, and itself.
-type links struct {
+// connectedNodes are this node and those that it is connected to, with what its cluster knows of them. A node that does
+// not answer stays until its connection is given up.
+type connectedNodes struct {
 	n       *banyan.Node
-	foreign bool // nodes that are not Banyan count too: they have servers for a router, but no workers for a pool
+	foreign bool // Erlang nodes count too: they have servers for a router, but no workers for a pool
+	members *clusterhook.Members
 
 	mu      sync.Mutex
 	version uint64     // of list; guarded by mu
 	list    []NodeInfo // guarded by mu
 }
 
-// Links takes for the cluster the Banyan nodes that a node is linked to, and itself: all alike, and up unless they have said that they
-// drain, which is known within the time that a message takes. A node that does not answer stays in it until its link is given up.
-func Links(n *banyan.Node) Nodes { return &links{n: n} }
+func nodesOf(n *banyan.Node, foreign bool) *connectedNodes {
+	return &connectedNodes{n: n, foreign: foreign, members: nodelocal.Shared[clusterhook.Members](n)}
+}
 
-func (l *links) List() []NodeInfo {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	version := l.n.NodesVersion() // before it is looked at: what changes meanwhile is looked at again
-	if l.list != nil && version == l.version {
-		return l.list
+func (c *connectedNodes) List() []NodeInfo {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	version := c.Version() // first, so that a concurrent change causes another refresh
+	if c.list != nil && version == c.version {
+		return c.list
 	}
-	linked := l.n.BanyanNodes
-	if l.foreign {
-		linked = l.n.Nodes
+	connected := c.n.BanyanNodes
+	if c.foreign {
+		connected = c.n.Nodes
 	}
-	names := append(linked(), l.n.Name())
+	names := append(connected(), c.n.Name())
 	slices.Sort(names)
 	list := make([]NodeInfo, len(names))
 	for i, name := range names {
-		list[i] = NodeInfo{Name: name}
-		if l.n.Draining(name) {
+		member := c.members.Get(string(name))
+		list[i] = NodeInfo{Name: name, Zone: member.Zone, Weight: member.Weight}
+		if c.n.Draining(name) {
 			list[i].State = Draining
+		} else if member.Suspect {
+			list[i].State = Suspect
 		}
 	}
-	l.version, l.list = version, list
+	c.version, c.list = version, list
 	return list
 }
 
-func (l *links) Version() uint64 { return l.n.NodesVersion() }
+func (c *connectedNodes) Version() uint64 { return hooks.NodesVersion(c.n) + c.members.Version() }
 
-func (l *links) Watch(self *banyan.Self) error {
+func (c *connectedNodes) Watch(self *banyan.Self) error {
 	self.MonitorNodes(true)
-	self.SendAfter(0, NodesChanged{}) // a timer: it finds room in any mailbox
+	notify := func() { self.SendAfter(0, nodesChanged{}) } // a timer passes the limits of the mailbox
+	context.AfterFunc(self.Context(), c.members.Watch(notify))
+	notify()
 	return nil
-}
-
-// Static is a list of nodes that somebody keeps: from a file, for a test, or from a membership of another kind.
-type Static struct {
-	mu       sync.Mutex
-	version  atomic.Uint64
-	list     []NodeInfo
-	watchers map[*banyan.Node][]banyan.PID
-}
-
-// NewStatic makes a list of nodes.
-func NewStatic(list ...NodeInfo) *Static {
-	return &Static{list: slices.Clone(list), watchers: map[*banyan.Node][]banyan.PID{}}
-}
-
-// List is the nodes now.
-func (s *Static) List() []NodeInfo {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.list
-}
-
-// Version counts the calls of Set.
-func (s *Static) Version() uint64 { return s.version.Load() }
-
-// Watch tells a process of each Set.
-func (s *Static) Watch(self *banyan.Self) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := self.Node()
-	live := s.watchers[n][:0:0]
-	for _, pid := range s.watchers[n] {
-		if _, ok := n.Info(pid); ok {
-			live = append(live, pid)
-		}
-	}
-	s.watchers[n] = append(live, self.PID())
-	self.SendAfter(0, NodesChanged{})
-	return nil
-}
-
-// Set replaces the list.
-func (s *Static) Set(list ...NodeInfo) {
-	s.mu.Lock()
-	s.list = slices.Clone(list)
-	s.version.Add(1)
-	watchers := map[*banyan.Node][]banyan.PID{}
-	for n, pids := range s.watchers {
-		pids = slices.DeleteFunc(pids, func(pid banyan.PID) bool { _, alive := n.Info(pid); return !alive })
-		if s.watchers[n] = pids; len(pids) == 0 {
-			delete(s.watchers, n) // it may have stopped
-			continue
-		}
-		watchers[n] = slices.Clone(pids)
-	}
-	s.mu.Unlock()
-	for n, pids := range watchers {
-		for _, pid := range pids {
-			_ = banyan.Send(n.Context(context.Background()), pid, NodesChanged{}) // one that has ended does not mind
-		}
-	}
 }
 
 // stateOf finds a node in a list.

@@ -20,8 +20,7 @@ const (
 	RoundRobin = Policy(balance.RoundRobin)
 	// Random takes any.
 	Random = Policy(balance.Random)
-	// Weighted is RoundRobin by the weights of the nodes. Weights come from Among (package route/members); without it all
-	// nodes weigh the same.
+	// Weighted is RoundRobin by the weights of the nodes. See Weight in cluster.Config.
 	Weighted = Policy(balance.Weighted)
 	// LeastLoaded takes the target with the fewest unanswered and queued messages. If calls take much longer than a
 	// round trip, it asks the targets' nodes before each call, and so sees the messages of all other senders.
@@ -33,27 +32,23 @@ const (
 // String is the policy's name.
 func (p Policy) String() string { return balance.Policy(p).String() }
 
-// Option changes a router: a Policy, a Locality, Slack, Among, Ejection, SlowStart, Bound, Hedge, Refresh, OnChange, Named, Seed.
+// Option changes a router: a Policy, a Locality, Slack, Ejection, SlowStart, Bound, Hedge, Refresh, OnChange, Named.
 type Option interface{ router(*config) }
 
 type config struct {
 	name     string
 	balance  balance.Options
-	nodes    Nodes
+	nodes    nodeSource
 	refresh  time.Duration
 	hedge    float64
 	seed     uint64
-	seeded   bool
 	onChange func(TargetsChanged)
 }
 
 func newConfig(opts []Option) config {
-	c := config{refresh: 50 * time.Millisecond}
+	c := config{refresh: 50 * time.Millisecond, seed: rand.Uint64()}
 	for _, o := range opts {
 		o.router(&c)
-	}
-	if !c.seeded {
-		c.seed = rand.Uint64()
 	}
 	return c
 }
@@ -70,8 +65,7 @@ type Locality uint8
 const (
 	// NearNode prefers targets of the caller's node, then of its zone, see NearZone.
 	NearNode = Locality(balance.SameNode)
-	// NearZone prefers targets of the caller's zone. Zones come from Among (package route/members); without it only targets
-	// of this node are near.
+	// NearZone prefers targets of the caller's zone. See Zone in cluster.Config.
 	NearZone = Locality(balance.SameZone)
 )
 
@@ -79,11 +73,6 @@ func (l Locality) router(c *config) { c.balance.Near = balance.Near(l) }
 
 // Slack is how much busier near targets may be than all of them before those farther off are used; 1.3 by default.
 func Slack(times float64) Option { return option(func(c *config) { c.balance.Slack = times }) }
-
-// Among is where the router learns of nodes: their zones, weights and states. The default is Links, and with
-// them the Erlang nodes that this one is linked to. Then a router makes the link to a target's node if there is none;
-// that target gets messages once the link is there.
-func Among(n Nodes) Option { return option(func(c *config) { c.nodes = n }) }
 
 // Ejection says when a target that fails, or is silent, gets nothing for a while. The zero value is the defaults.
 // An error of a handler is a failure if it is one of I/O, a timeout or place.Temporary. Any other error ejects no target.
@@ -115,8 +104,3 @@ func Hedge(budget float64) Option { return option(func(c *config) { c.hedge = bu
 // Refresh is how long a list of targets is believed; 50 ms by default. It is looked up anew at once when a target turns
 // out not to be there, and for each message while it is empty.
 func Refresh(d time.Duration) Option { return option(func(c *config) { c.refresh = d }) }
-
-// Seed makes chance repeatable.
-func Seed(n uint64) Option {
-	return option(func(c *config) { c.seed, c.seeded = n, true })
-}

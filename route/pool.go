@@ -35,8 +35,7 @@ type Domain uint8
 const (
 	// Node spreads workers evenly over the nodes, by their weights.
 	Node Domain = iota
-	// Zone spreads them over the zones first, and within each over its nodes. Zones come from Over (package route/members);
-	// without it all nodes are of one.
+	// Zone spreads them over the zones first, and within each over its nodes. See Zone in cluster.Config.
 	Zone
 )
 
@@ -46,7 +45,7 @@ type PoolOption interface{ pool(*poolConfig) }
 type poolConfig struct {
 	name    string
 	plan    planner
-	nodes   Nodes
+	nodes   nodeSource
 	options restart.Options
 	backoff *restart.Backoff // nil: workers restart at once
 	pace    time.Duration
@@ -73,9 +72,6 @@ func Spread(over Domain) PoolOption {
 func Where(fit func(NodeInfo) bool) PoolOption {
 	return poolOption(func(c *poolConfig) { c.plan.where = fit })
 }
-
-// Over is where the pool learns of nodes. The default is Links.
-func Over(n Nodes) PoolOption { return poolOption(func(c *poolConfig) { c.nodes = n }) }
 
 // Intensity allows n restarts of workers within the period, on all nodes together; 3 in 5 s by default. The loss of a
 // node does not count.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // restartLog decides whether a pool restarts a worker, sets a node aside, or exits. It has no clock.
@@ -76,7 +77,7 @@ func (l *restartLog) worst() (node banyan.Atom, restarts int) {
 func (l *restartLog) setAside(node banyan.Atom, now time.Time) {
 	l.recent = slices.DeleteFunc(l.recent, func(r restartEntry) bool { return r.node == node })
 	maps.DeleteFunc(l.aside, func(_ banyan.Atom, e exclusion) bool { return now.Sub(e.until) > lastExclusion })
-	length := min(max(2*l.aside[node].length, firstExclusion), lastExclusion)
+	length := backoff.Next(l.aside[node].length, firstExclusion, lastExclusion)
 	l.aside[node] = exclusion{now.Add(length), length}
 }
 

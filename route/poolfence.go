@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // The fence proves that no more casts will reach a worker through a router. Its steps are those of a roster's:
@@ -53,7 +53,7 @@ func (m withdraw) Call(h *host, self *banyan.Self) (withdrawn, error) {
 	self.Go(func(ctx context.Context) error {
 		senders := m.passOn(ctx, h.pool)
 		for h.dir.sendsTo(m.Workers) {
-			if !pace.Sleep(ctx, fencePoll) {
+			if !backoff.Sleep(ctx, fencePoll) {
 				return nil
 			}
 		}
@@ -121,7 +121,7 @@ func fenceNode(self *banyan.Self, pool string, node banyan.Atom, m withdraw) {
 	ctx, stop := whileItAnswers(self, node, maxSilence)
 	reply, err := withdrawOn(ctx, pool, node, m)
 	if errors.Is(err, banyan.ErrNotRegistered) {
-		pace.Sleep(ctx, pollingRouterTime)
+		backoff.Sleep(ctx, pollingRouterTime)
 	}
 	lost := errors.Is(err, banyan.ErrNoConnection) || ctx.Err() != nil
 	stop()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -26,7 +27,7 @@ func sendWhileFull(ctx context.Context, limit time.Duration, send func() error) 
 		if !pace.Full(err) || time.Since(began) >= limit {
 			return err
 		}
-		if !pace.Sleep(ctx, fullPoll) {
+		if !backoff.Sleep(ctx, fullPoll) {
 			return err
 		}
 	}

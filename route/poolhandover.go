@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/leftover"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // A worker moves in these steps:
@@ -239,7 +240,7 @@ type courier struct {
 	abandons bool // the time for its deferred replies is over
 }
 
-func (c courier) Accepts(casts []banyan.Leftover) bool {
+func (c courier) Accepts(casts []turn.Leftover) bool {
 	if c.w.departure.drained.Load() { // its successor has stopped waiting
 		return false
 	}
@@ -259,7 +260,7 @@ func (c courier) Terminating() { c.h.report(c.w, handover.Terminates) }
 // Park need not wait, because the fence precedes the departure.
 func (courier) Park() {}
 
-func (c courier) Take(leftovers []banyan.Leftover) {
+func (c courier) Take(leftovers []turn.Leftover) {
 	casts, err := leftover.Pack(slices.DeleteFunc(leftovers, leftover.OfState))
 	if err != nil {
 		logqueue.Of(c.h.node).Error("casts lost: they cannot be sent to another node", "pool", c.h.pool, "error", err)

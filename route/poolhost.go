@@ -109,7 +109,7 @@ func startHost(_ context.Context, self *banyan.Self, pool string) (*host, error)
 	self.TrapExits(true)
 	h := &host{pool: pool, self: self, node: node, dir: directoryOf(node, pool), workers: map[banyan.PID]*worker{}}
 	h.dir.open(self.PID())
-	node.AtStopUntil(self.Context().Done(), func(ctx context.Context) { beforeNodeStops(node.Context(ctx), pool) })
+	hooks.AtStopUntil(node, self.Context().Done(), func(ctx context.Context) { beforeNodeStops(node.Context(ctx), pool) })
 	removeHook := clusterhook.OnDrain(node, func(ctx context.Context) error {
 		_, err := awaitMoves(node.Context(ctx), pool)
 		return err

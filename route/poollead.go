@@ -336,7 +336,7 @@ func (p *PoolServer) down(self *banyan.Self, m banyan.Down) error {
 	return nil
 }
 
-// nodes is the list of the option Over, with the nodes that have said themselves that they are leaving.
+// nodes is the list of nodes, with the nodes that have said themselves that they are leaving.
 func (p *PoolServer) nodes() []NodeInfo {
 	list := slices.Clone(p.cfg.nodes.List())
 	for i, n := range list {

@@ -96,7 +96,7 @@ func newPoolServer(self *banyan.Self, c poolConfig) (*PoolServer, error) {
 		return nil, fmt.Errorf("pool %s: %w: its size is %d, it must not be negative", c.name, banyan.ErrBadArgument, c.plan.size)
 	}
 	if c.nodes == nil {
-		c.nodes = Links(self.Node())
+		c.nodes = nodesOf(self.Node(), false)
 	}
 	registerOps(self.Node())
 	p := &PoolServer{
@@ -338,7 +338,7 @@ func (p *PoolServer) Info(self *banyan.Self, m any) error {
 		p.announce(self)
 		p.repeatDismissals(self)
 		p.soon(self, 0)
-	case NodesChanged, banyan.NodeDraining:
+	case nodesChanged, banyan.NodeDraining:
 		p.soon(self, 0)
 	case balanceNow:
 		p.moving = false

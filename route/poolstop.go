@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/handover"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/supervisor"
@@ -200,7 +201,7 @@ func awaitMoves(ctx context.Context, pool string) (moved bool, err error) {
 		if status.Leaving == 0 && time.Since(answeredAt) > maxBusy(configOf(node, pool)) {
 			return false, nil
 		}
-		if !pace.Sleep(ctx, handover.ReplyPoll) {
+		if !backoff.Sleep(ctx, handover.ReplyPoll) {
 			return false, fmt.Errorf("pool %s: move the workers: %w", pool, context.Cause(ctx))
 		}
 	}

@@ -64,12 +64,9 @@ func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 	c := newConfig(opts)
 	relinks := c.nodes == nil
 	if relinks {
-		c.nodes = &links{n: n, foreign: true}
+		c.nodes = nodesOf(n, true)
 	}
 	c.balance.Here = string(n.Name())
-	if info, ok := stateOf(c.nodes.List(), n.Name()); ok {
-		c.balance.Zone = info.Zone
-	}
 	r := &Router[S]{
 		node: n, of: of, cfg: c, begin: time.Now(), relinks: relinks, pool: directoryBehind(n, of),
 		group: balance.New[banyan.PID](c.balance, rand.New(rand.NewPCG(c.seed, 0))),
@@ -321,6 +318,9 @@ func (r *Router[S]) ask(ctx context.Context) (refs []banyan.Ref[S], v uint64, no
 // set gives the group its members. A node that is not listed is lost; of suspects only, the suspects. The
 // same holds for the workers of a pool on nodes that drain, which serve until they have successors.
 func (r *Router[S]) set(nodes []NodeInfo) {
+	if here, ok := stateOf(nodes, r.node.Name()); ok { // the node may have joined its cluster after New
+		r.group.SetZone(here.Zone)
+	}
 	members := make([]balance.Member[banyan.PID], 0, len(r.list))
 	clear(r.refs)
 	open := false

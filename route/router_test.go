@@ -38,7 +38,7 @@ func TestRouterIsADestination(t *testing.T) {
 					t.Errorf("%v: %v", p, got)
 				}
 			}
-			if err := banyan.Cast(outside(a), r, pace{}); err != nil {
+			if err := banyan.Cast(outside(a), r, slowDown{}); err != nil {
 				t.Error(p, err)
 			}
 			if _, err := banyan.Call(outside(a), r, refuse{}); !errors.Is(err, errRefused) {
@@ -68,7 +68,7 @@ func TestNoTarget(t *testing.T) {
 	if !errors.Is(err, route.ErrNoTarget) || !errors.Is(err, banyan.ErrNotDelivered) {
 		t.Fatal(err)
 	}
-	if err := banyan.Cast(outside(n), r, pace{}); !errors.Is(err, route.ErrNoTarget) {
+	if err := banyan.Cast(outside(n), r, slowDown{}); !errors.Is(err, route.ErrNoTarget) {
 		t.Fatal(err)
 	}
 }
@@ -165,7 +165,7 @@ func TestHedge(t *testing.T) {
 		if before > 10 {
 			t.Fatal(before, "of 200 equal calls were hedged")
 		}
-		if err := banyan.Cast(outside(a), refs[0], pace{time.Second}); err != nil {
+		if err := banyan.Cast(outside(a), refs[0], slowDown{time.Second}); err != nil {
 			t.Fatal(err)
 		}
 		slow := 0
@@ -193,7 +193,7 @@ func TestGatherAndBroadcast(t *testing.T) {
 		a := c.Node("a@sim")
 		refs := clerks(t, a, 5)
 		many := banyan.Refs(refs...)
-		if err := banyan.Cast(outside(a), refs[0], pace{time.Hour}); err != nil {
+		if err := banyan.Cast(outside(a), refs[0], slowDown{time.Hour}); err != nil {
 			t.Fatal(err)
 		}
 		got, err := route.Gather(outside(a), many, job{ID: 1}, 3)
@@ -206,7 +206,7 @@ func TestGatherAndBroadcast(t *testing.T) {
 		}
 		_ = banyan.SendExit(outside(a), refs[1].PID(), banyan.ErrKill)
 		sleep(time.Millisecond)
-		if err := route.Broadcast(outside(a), many, pace{}); !errors.Is(err, banyan.ErrNoProcess) {
+		if err := route.Broadcast(outside(a), many, slowDown{}); !errors.Is(err, banyan.ErrNoProcess) {
 			t.Fatal(err)
 		}
 	})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
@@ -38,7 +39,7 @@ type surveyRun struct {
 
 	mu      *sync.Mutex // the router's; guards the rest
 	survey  *balance.Survey[banyan.PID]
-	settled *banyan.Latch // of the current round
+	settled *pace.Latch // of the current round
 }
 
 func (s *surveyRun) now() time.Duration { return time.Since(s.begin) }
@@ -46,7 +47,7 @@ func (s *surveyRun) now() time.Duration { return time.Since(s.begin) }
 // finish runs all rounds. With mu held.
 func (s *surveyRun) finish(ctx context.Context) *balance.Target[banyan.PID] {
 	for s.survey.NextRound(s.now()) {
-		s.settled = new(banyan.Latch)
+		s.settled = new(pace.Latch)
 		for q := s.survey.NextQuestion(s.now()); q != nil; q = s.survey.NextQuestion(s.now()) {
 			if !s.ask(q) {
 				s.survey.Unable(q)
@@ -75,7 +76,7 @@ func (s *surveyRun) ask(q *balance.Question[banyan.PID]) bool {
 }
 
 // wait releases mu until the round is settled, at most for timeout.
-func (s *surveyRun) wait(ctx context.Context, settled *banyan.Latch, timeout time.Duration) error {
+func (s *surveyRun) wait(ctx context.Context, settled *pace.Latch, timeout time.Duration) error {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	defer time.AfterFunc(timeout, settled.Open).Stop()

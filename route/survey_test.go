@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -52,7 +53,7 @@ type workDone struct {
 func (m work) Call(w *machine, self *banyan.Self) (workDone, error) {
 	began := time.Now()
 	if m.Takes > 0 {
-		var done banyan.Latch
+		var done pace.Latch
 		time.AfterFunc(m.Takes*w.slowdown, done.Open)
 		_ = done.Wait(self) // the caller reports a timeout
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Call runs a function on a node and gives its result: erpc:call. R is the type of the result, any for the value
@@ -66,7 +67,7 @@ func callAnyway[R any](ctx context.Context, node, module, function banyan.Atom, 
 // callWith is Call with arguments that nobody changes.
 func callWith[R any](ctx context.Context, n *banyan.Node, node, module, function banyan.Atom, args etf.List) (r R, err error) {
 	res := newRes(n)
-	reason, err := banyan.RunAt(ctx, node, erpcAtom, "execute_call", []any{res, module, function, args})
+	reason, err := friend.Of[banyan.Node]().RunAt(ctx, node, erpcAtom, "execute_call", []any{res, module, function, args})
 	if err != nil {
 		if op, ok := err.(*banyan.OpError); ok {
 			err = op.Err

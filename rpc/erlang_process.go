@@ -8,6 +8,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 func (e *erlang) processFunctions() []Function {
@@ -63,7 +65,7 @@ func processInfo[I any](ctx context.Context, pid banyan.PID, items []I, skip boo
 	if !ok {
 		return undefined_, nil
 	}
-	detail, _ := nodeOf(ctx).Detail(pid) // one that has just ended has no ties
+	detail, _ := friend.Of[banyan.Node]().Detail(nodeOf(ctx), pid) // one that has just ended has no ties
 	list := etf.List{}
 	for _, item := range items {
 		name := itemName(item)
@@ -104,23 +106,23 @@ func (noNameType) MarshalTerm() (any, error) { return etf.List{}, nil } //lint:a
 const base = 352
 
 // processItems says what is known of each item. What Go has no equal of is what an idle Erlang process could say.
-var processItems = map[etf.Atom]func(banyan.ProcessInfo, banyan.ProcessDetail) any{
-	"registered_name": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
+var processItems = map[etf.Atom]func(banyan.ProcessInfo, procinfo.ProcessDetail) any{
+	"registered_name": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any {
 		if len(i.Names) == 0 || isEntityName(i.Names[0]) {
 			return noName
 		}
 		return i.Names[0]
 	},
-	"label": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
+	"label": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any {
 		if len(i.Names) == 0 || !isEntityName(i.Names[0]) {
 			return undefined_
 		}
 		return string(i.Names[0])
 	},
-	"current_function":  func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return codeOf(i) },
-	"initial_call":      func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return codeOf(i) },
-	"message_queue_len": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return i.Queue },
-	"status": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
+	"current_function":  func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return codeOf(i) },
+	"initial_call":      func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return codeOf(i) },
+	"message_queue_len": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return i.Queue },
+	"status": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any {
 		switch i.Status {
 		case "idle":
 			return etf.Atom("waiting")
@@ -129,24 +131,24 @@ var processItems = map[etf.Atom]func(banyan.ProcessInfo, banyan.ProcessDetail) a
 		}
 		return etf.Atom("running")
 	},
-	"links": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return i.Links },
-	"parent": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
+	"links": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return i.Links },
+	"parent": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any {
 		if i.Parent.IsZero() {
 			return undefined_
 		}
 		return i.Parent
 	},
-	"monitors":     func(_ banyan.ProcessInfo, d banyan.ProcessDetail) any { return monitorsOf(d) },
-	"monitored_by": func(_ banyan.ProcessInfo, d banyan.ProcessDetail) any { return d.WatchedBy },
-	"group_leader": func(i banyan.ProcessInfo, d banyan.ProcessDetail) any {
+	"monitors":     func(_ banyan.ProcessInfo, d procinfo.ProcessDetail) any { return monitorsOf(d) },
+	"monitored_by": func(_ banyan.ProcessInfo, d procinfo.ProcessDetail) any { return d.WatchedBy },
+	"group_leader": func(i banyan.ProcessInfo, d procinfo.ProcessDetail) any {
 		if d.GroupLeader.IsZero() {
 			return banyan.PID{Node: i.PID.Node, ID: 1, Creation: i.PID.Creation}
 		}
 		return d.GroupLeader
 	},
-	"trap_exit":  func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return i.Trapping },
-	"reductions": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return i.Turns },
-	"memory":     func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return base + i.Bytes },
+	"trap_exit":  func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return i.Trapping },
+	"reductions": func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return i.Turns },
+	"memory":     func(i banyan.ProcessInfo, _ procinfo.ProcessDetail) any { return base + i.Bytes },
 
 	"messages":               always(etf.List{}), // they are Go values, and not shown
 	"message_queue_data":     always(etf.Atom("on_heap")),
@@ -169,15 +171,15 @@ var processItems = map[etf.Atom]func(banyan.ProcessInfo, banyan.ProcessDetail) a
 	"garbage_collection":     always(etf.List{etf.Tuple{etf.Atom("min_heap_size"), 0}, etf.Tuple{etf.Atom("fullsweep_after"), 0}}),
 }
 
-func always(v any) func(banyan.ProcessInfo, banyan.ProcessDetail) any {
-	return func(banyan.ProcessInfo, banyan.ProcessDetail) any { return v }
+func always(v any) func(banyan.ProcessInfo, procinfo.ProcessDetail) any {
+	return func(banyan.ProcessInfo, procinfo.ProcessDetail) any { return v }
 }
 
 // codeOf is the Go type of a process as {M, F, A}.
 func codeOf(i banyan.ProcessInfo) any { return etf.Tuple{etf.Atom("banyan"), etf.Atom(i.Kind), 0} }
 
 // monitorsOf is [{process, Pid | {Name, Node}}].
-func monitorsOf(d banyan.ProcessDetail) etf.List {
+func monitorsOf(d procinfo.ProcessDetail) etf.List {
 	list := etf.List{}
 	for _, w := range d.Watches {
 		var whom any = w.PID

@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // ErrSystemLimit says that the other node runs as many calls as it may, or cannot start a process. The function did not run.
@@ -104,13 +105,13 @@ func (e *Error) Unwrap() error {
 		}
 	}
 	// The function began, whatever a call of its own came to.
-	reason := dist.TermReason(e.Reason)
+	reason := friend.Of[dist.Transport]().TermReason(e.Reason)
 	errclass.Set(reason, classIn(e.Stack))
 	reason = errclass.SetLeaves(reason, e.leaves)
 	if errors.Is(reason, ErrSystemLimit) || errors.Is(reason, ErrNoServer) {
 		return nil
 	}
-	return banyan.Nested(reason)
+	return friend.Of[banyan.Node]().Nested(reason)
 }
 
 // undefinedAt reads {M, F, Args, _}.
@@ -142,7 +143,7 @@ func resultOf(res banyan.Reference, reason error) (any, error) {
 	}
 	var term *banyan.TermError
 	if !errors.As(reason, &term) {
-		return nil, &Error{Class: ClassExit, Reason: dist.ReasonTerm(reason), Signal: true, leaves: errclass.OfReason(reason)}
+		return nil, &Error{Class: ClassExit, Reason: friend.Of[dist.Transport]().ReasonTerm(reason), Signal: true, leaves: errclass.OfReason(reason)}
 	}
 	t, ok := term.Term.(etf.Tuple)
 	if !ok || len(t) < 3 || t[0] != res {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/stack"
 )
@@ -96,7 +97,7 @@ func (s *Server) execute(c *call) outcome {
 	if !ok {
 		return undefined(req.key(), req.Args)
 	}
-	req.Self.Paced(f.pace)
+	friend.Of[banyan.Node]().Paced(req.Self, f.pace)
 	return invoke(f, c)
 }
 

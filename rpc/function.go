@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // Function is a Go function under an Erlang name: Module:Function/Arity. Make one with Func0 to Func5 or Raw and register
@@ -21,9 +22,9 @@ type Function struct {
 	in      []reflect.Type // nil for Raw
 	out     reflect.Type
 	invoke  func(c *call) (any, error)
-	terms   bool         // it is one of Erlang's, and takes only terms
-	ungated bool         // see internals.SetGate
-	pace    *banyan.Pace // set by Register
+	terms   bool            // it is one of Erlang's, and takes only terms
+	ungated bool            // see internals.SetGate
+	pace    *transport.Pace // set by Register
 }
 
 type key struct {

@@ -6,11 +6,12 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // Future is the result of a call that goes on meanwhile, see Async. It may be used from any goroutine or process, and kept.
 type Future[R any] struct {
-	done   banyan.Latch
+	done   pace.Latch
 	cancel context.CancelFunc
 	value  R     // written before done opens
 	err    error // likewise

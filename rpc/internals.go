@@ -55,7 +55,7 @@ func (internals) Invoke(ctx context.Context, s *Server, req Request) (value any,
 	}
 	c := newCall(req)
 	c.deadline, _ = ctx.Deadline()
-	req.Self.Paced(f.pace)
+	friend.Of[banyan.Node]().Paced(req.Self, f.pace)
 	if p := guard.Call(func() { value, err = f.invoke(c) }); p != nil {
 		return nil, false, (*banyan.PanicError)(p)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/stack"
 )
 
@@ -81,7 +82,7 @@ func yieldRest[R any](yield func(Outcome[R]) bool, nodes []banyan.Atom, missing 
 type arrivals[R any] struct {
 	mu   sync.Mutex
 	list []arrival[R]
-	some *banyan.Latch // opens when list is not empty; nil while nobody waits
+	some *pace.Latch // opens when list is not empty; nil while nobody waits
 }
 
 type arrival[R any] struct {
@@ -110,7 +111,7 @@ func (a *arrivals[R]) next(ctx context.Context) (int, Outcome[R], error) {
 			a.mu.Unlock()
 			return x.index, x.o, nil
 		}
-		some := &banyan.Latch{}
+		some := &pace.Latch{}
 		a.some = some
 		a.mu.Unlock()
 		if err := some.Wait(ctx); err != nil {

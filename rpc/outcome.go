@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Throw is an error that reaches the caller as Erlang's throw(Value): rpc:call gives the value itself.
@@ -129,14 +130,14 @@ func failed(k key, args []any, err error) outcome {
 	case errors.As(err, &throw):
 		return outcome{class: ClassThrow, value: throw.value}
 	case errors.As(err, &exit):
-		return outcome{class: ClassExit, value: dist.ReasonTerm(banyan.Nested(exit.reason))}
+		return outcome{class: ClassExit, value: friend.Of[dist.Transport]().ReasonTerm(friend.Of[banyan.Node]().Nested(exit.reason))}
 	case errors.As(err, &bad):
 		info := etf.Map{{Key: argumentKey, Value: bad.argument}, {Key: causeAtom, Value: []byte(bad.Error())}}
 		return outcome{class: ClassError, value: badargAtom,
 			stack: etf.List{etf.Tuple{k.module, k.function, termsFor(args), etf.List{etf.Tuple{errorInfo, info}}}}}
 	}
-	err = banyan.Nested(err)
-	return outcome{class: ClassError, value: dist.ReasonTerm(err), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, locationOf(err)}}}
+	err = friend.Of[banyan.Node]().Nested(err)
+	return outcome{class: ClassError, value: friend.Of[dist.Transport]().ReasonTerm(err), stack: etf.List{etf.Tuple{k.module, k.function, k.arity, locationOf(err)}}}
 }
 
 // undefined is Erlang's undef: the stack entry holds the arguments.

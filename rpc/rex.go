@@ -8,6 +8,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -133,7 +134,7 @@ func replyAtEnd(reason error) any {
 	if t, ok := reason.(*banyan.TermError); ok && t.Answer {
 		return t.Term
 	}
-	return outcome{class: ClassExit, value: dist.ReasonTerm(reason)}.reply()
+	return outcome{class: ClassExit, value: friend.Of[dist.Transport]().ReasonTerm(reason)}.reply()
 }
 
 // serve serves {From, Request}.

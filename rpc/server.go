@@ -13,6 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // DefaultMaxCalls is how many functions a node runs at a time if MaxCalls does not say otherwise.
@@ -83,7 +85,7 @@ func (s *Server) Register(functions ...Function) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range functions {
-		f.pace = new(banyan.Pace)
+		f.pace = new(transport.Pace)
 		s.functions[f.key] = f
 		if s.node != nil {
 			s.exportFunction(s.node, f.key)
@@ -148,7 +150,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	if n == nil {
 		return nil
 	}
-	var down banyan.Latch
+	var down pace.Latch
 	_, err := banyan.Go(n, func(self *banyan.Self) error {
 		defer down.Open()
 		self.Monitor(pid)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -119,10 +120,8 @@ func (c *config) awaitOwners(ctx context.Context, node *banyan.Node, timeout tim
 		if first {
 			logqueue.Of(node).Info("waiting for a node whose database is in the data directory", "nodes", owners, "data", c.data)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, ownerPoll) {
 			return ctx.Err()
-		case <-time.After(ownerPoll):
 		}
 	}
 }

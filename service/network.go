@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -129,10 +130,8 @@ func (s *Service) join(ctx context.Context, m cluster.Config) (err error) {
 			logqueue.Of(s.Node).Warn("own name is not in DNS, waiting", "name", lookup.Name, "timeout", dnsTime,
 				"remedy", "set -advertise to this node's IP address")
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

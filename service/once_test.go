@@ -115,7 +115,7 @@ func TestAnswerForKeysAndLimits(t *testing.T) {
 		{place.ErrInvalidKey, 400, ""}, {place.ErrKeyReused, 422, ""}, {place.ErrStateTooLarge, 422, ""}, {place.ErrOutboxFull, 503, "1"},
 	} {
 		check(c.err, c.status, false, c.retryAfter)
-		check(banyan.Nested(c.err), c.status, false, c.retryAfter)
+		check(nodeHooks.Nested(c.err), c.status, false, c.retryAfter)
 		check(fmt.Errorf("%w: %w", c.err, banyan.ErrNotDelivered), c.status, false, c.retryAfter)
 		// An exit reason may be the fault of another message.
 		check(&banyan.ProcessError{Reason: c.err}, 503, false, c.retryAfter)
@@ -124,9 +124,9 @@ func TestAnswerForKeysAndLimits(t *testing.T) {
 	check(fmt.Errorf("%w: %w", errors.ErrUnsupported, banyan.ErrNotDelivered), 500, false, "")
 	// The released statuses of errors that a handler passes on.
 	for _, err := range []error{banyan.ErrTimeout, banyan.ErrNoConnection, context.Canceled, db.ErrNoQuorum, db.ErrUnknown, place.ErrStale} {
-		check(banyan.Nested(err), 503, true, "")
+		check(nodeHooks.Nested(err), 503, true, "")
 	}
 	for _, err := range []error{banyan.ErrNoProcess, banyan.ErrMailboxFull, db.ErrConflict, place.ErrNowhere} {
-		check(banyan.Nested(err), 503, err != db.ErrConflict, "")
+		check(nodeHooks.Nested(err), 503, err != db.ErrConflict, "")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -44,9 +45,9 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		{context.Canceled, `503 {"error":"the request was canceled","maybe":true}`},
 		{db.ErrReadOnly, `500 {"error":"internal error","maybe":false}`},
 		{errors.New(`no item "context canceled"`), `422 {"error":"the request failed","maybe":true}`},
-		{banyan.Nested(call(&banyan.ProcessError{PID: process, Reason: &banyan.PanicError{Value: "secret"}, Delivered: true})),
+		{nodeHooks.Nested(call(&banyan.ProcessError{PID: process, Reason: &banyan.PanicError{Value: "secret"}, Delivered: true})),
 			`500 {"error":"internal error","maybe":true}`},
-		{banyan.Nested(call(&banyan.ProcessError{PID: process, Reason: db.ErrConflict, Delivered: true})),
+		{nodeHooks.Nested(call(&banyan.ProcessError{PID: process, Reason: db.ErrConflict, Delivered: true})),
 			`503 {"error":"a node or process failed","maybe":true}`},
 		{call(banyan.ErrCallingSelf), `500 {"error":"internal error","maybe":false,"code":"banyan.calling_self"}`},
 		{db.ErrNoTable, `500 {"error":"internal error","maybe":false,"code":"db.no_table"}`},
@@ -56,7 +57,7 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		{call(fmt.Errorf("%w: %w", place.ErrOverloaded, banyan.ErrNotDelivered)), `503 {"error":"the process is overloaded","maybe":false,"code":"place.overloaded"}`},
 		{place.ErrStateTooLarge, `422 {"error":"the result is too large to be stored","maybe":false,"code":"place.state_too_large"}`},
 	} {
-		wire, err := etf.Append(nil, dist.ReasonTerm(c.err))
+		wire, err := etf.Append(nil, friend.Of[dist.Transport]().ReasonTerm(c.err))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +65,7 @@ func TestAnswerIsExactAndPrivate(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		remote := dist.TermReason(term)
+		remote := friend.Of[dist.Transport]().TermReason(term)
 		errclass.Set(remote, errclass.Of(c.err))
 		for where, err := range map[string]error{"local": c.err, "remote": remote} {
 			w := httptest.NewRecorder()

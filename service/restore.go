@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
@@ -53,10 +54,8 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 		case !told:
 			log.Info("waiting for the first node to restore the backup", "first", first)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, restoreLook) {
 			return ctx.Err()
-		case <-time.After(restoreLook):
 		}
 	}
 }

@@ -29,6 +29,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
@@ -124,7 +125,7 @@ func TestOneNode(t *testing.T) {
 				t.Fatal(status, body)
 			}
 		}
-		if len(sysmon.Records(slog.LevelInfo, 10)) == 0 {
+		if len(friend.Of[sysmon.Monitor]().Records(slog.LevelInfo, 10)) == 0 {
 			t.Error("banyan logs would show nothing")
 		}
 		if status, body := get("http://" + addr + "/"); status != http.StatusOK || body != fmt.Sprint(life) {

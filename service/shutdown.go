@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // proxyNoticeTime is how long a node behind a proxy keeps serving after it has begun to fail its readiness check. The
@@ -50,7 +50,7 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 			s.drain(s.Node.Context(graceful), grace)
 		}
 		if s.proxied.Load() {
-			pace.Sleep(graceful, time.Until(noticed))
+			backoff.Sleep(graceful, time.Until(noticed))
 		}
 	}()
 	return life, stop

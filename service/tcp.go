@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/service/internal/admission"
 )
@@ -72,7 +72,7 @@ func (in *instance) acceptTCP(ctx context.Context, listener net.Listener) {
 			return
 		case err != nil:
 			logqueue.Of(in.s.Node).Error("cannot accept a TCP connection, retrying", "error", err)
-			pace.Sleep(ctx, acceptPause)
+			backoff.Sleep(ctx, acceptPause)
 		case !in.s.connections.Enter():
 			conn.Close()
 		default:

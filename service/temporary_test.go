@@ -24,6 +24,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/internal/outcome"
@@ -41,7 +42,7 @@ func (s sqlState) SQLState() string { return string(s) }
 
 // onAnotherNode returns an error as the caller on another node gets it.
 func onAnotherNode(err error) error {
-	remote := dist.TermReason(dist.ReasonTerm(err))
+	remote := friend.Of[dist.Transport]().TermReason(friend.Of[dist.Transport]().ReasonTerm(err))
 	errclass.Set(remote, errclass.Of(err))
 	return remote
 }

@@ -24,7 +24,7 @@ func (e *engine[St]) checkTimeouts() error {
 			continue
 		}
 		cast, _ := hooks.LeftoverOf(o.event) // it is always a cast
-		if name, _ := cast.Name(); name == "" {
+		if name, _ := hooks.LeftoverName(cast); name == "" {
 			return fmt.Errorf("statem: timeout %v: %w: it moves with the state, so call banyan.RegisterCast",
 				o.event, banyan.ErrNotRegistered)
 		}

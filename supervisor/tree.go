@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/internal/restart"
 )
 
@@ -141,7 +143,7 @@ func (t *Tree) Start(by banyan.Spawner, opts ...banyan.SpawnOption) (Ref, error)
 	if p, ok := by.(*banyan.Self); ok {
 		parent = p.PID()
 	}
-	top := []banyan.SpawnOption{banyan.Supervised(&banyan.Child{ID: t.name})} // a supervisor above it says better
+	top := []banyan.SpawnOption{friend.Of[banyan.Node]().Supervised(&procinfo.Child{ID: t.name})} // a supervisor above it says better
 	opts = append(merge(append(top, t.spawn...), opts), banyan.TrapExits())
 	return banyan.Spawn(by, func(_ context.Context, self *banyan.Self) (*Server, error) {
 		return start(self, t, parent)

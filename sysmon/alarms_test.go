@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -85,7 +87,7 @@ func TestMailboxDelay(t *testing.T) {
 		send(ctx, t, ref, 900, work{10 * time.Millisecond})
 		expect(t, m, 4*time.Second)
 		expect(t, m, 3*time.Second, sysmon.LongQueue)
-		n.Samples(func(s *banyan.Sample) bool {
+		friend.Of[banyan.Node]().Samples(n, func(s *procinfo.Sample) bool {
 			if s.PID == ref.PID() && (s.Queue < 199 || s.Queue > 450) {
 				t.Errorf("%d are said to wait, where 200 do", s.Queue)
 			}

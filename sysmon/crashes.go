@@ -9,25 +9,25 @@ import (
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // crashed counts crashes over several looks. The node remembers only the last few: when many children crash, those
 // are of as many different ones.
 type crashed struct {
-	newest banyan.Crash // of those that were counted
+	newest procinfo.Crash // of those that were counted
 	of     map[string]*repeats
 }
 
 // repeats are the crashes of one child within crashTime.
 type repeats struct {
 	times []time.Time
-	last  banyan.Crash
+	last  procinfo.Crash
 }
 
 // unseen are those of the node's crashes that are new. Their times do not tell: two may be equal, or out of order.
-func (c *crashed) unseen(list []banyan.Crash) []banyan.Crash {
-	seen := slices.IndexFunc(list, func(x banyan.Crash) bool { return x.PID == c.newest.PID && x.At.Equal(c.newest.At) })
+func (c *crashed) unseen(list []procinfo.Crash) []procinfo.Crash {
+	seen := slices.IndexFunc(list, func(x procinfo.Crash) bool { return x.PID == c.newest.PID && x.At.Equal(c.newest.At) })
 	if len(list) > 0 {
 		c.newest = list[len(list)-1]
 	}
@@ -35,7 +35,7 @@ func (c *crashed) unseen(list []banyan.Crash) []banyan.Crash {
 }
 
 // add gives how often the child has crashed within crashTime.
-func (c *crashed) add(now time.Time, who string, x banyan.Crash) int {
+func (c *crashed) add(now time.Time, who string, x procinfo.Crash) int {
 	if now.Sub(x.At) >= crashTime {
 		return 0
 	}
@@ -59,7 +59,7 @@ func (c *crashed) forgetOld(now time.Time) {
 
 // entityKind returns "place/KIND" for the crash of an entity, and otherwise "". A bug in a kind crashes many keys, so
 // they count as one.
-func entityKind(c banyan.Crash) string {
+func entityKind(c procinfo.Crash) string {
 	if kind, _, keyed := strings.Cut(string(c.Name), ":"); keyed && c.Label == "" && strings.HasPrefix(kind, "place/") {
 		return kind
 	}
@@ -68,7 +68,7 @@ func entityKind(c banyan.Crash) string {
 
 func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Event) {
 	g.crashed.forgetOld(now)
-	for _, c := range g.crashed.unseen(g.node.Crashes()) {
+	for _, c := range g.crashed.unseen(nodeHooks.Crashes(g.node)) {
 		who := cmp.Or(string(c.Name), c.Label, c.Kind)
 		if n := g.crashed.add(now, cmp.Or(entityKind(c), who), c); l.Crashes <= 0 || n <= l.Crashes { // after that the alarm says it all
 			text := who + " crashed: "

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -18,7 +20,7 @@ import (
 func crashChildren(ctx context.Context, t *testing.T, n *banyan.Node, children int) {
 	t.Helper()
 	for i := range children {
-		ref, err := banyan.SpawnState(n, &patient{}, banyan.Supervised(&banyan.Child{ID: fmt.Sprint("printer ", i)}))
+		ref, err := banyan.SpawnState(n, &patient{}, friend.Of[banyan.Node]().Supervised(&procinfo.Child{ID: fmt.Sprint("printer ", i)}))
 		if err == nil {
 			err = banyan.Cast(ctx, ref, fail{})
 		}

@@ -9,12 +9,13 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/cpu"
+	"github.com/banyan-go/banyan/internal/measure"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // gauges read a node. What they remember is from the look before.
@@ -98,7 +99,7 @@ func (g *gauges) read(now time.Time, l *Limits) (list []Reading, events []Event)
 	more, moreEvents := g.peers(now, l)
 	list = append(list, g.trends.step(now, g.vitals(now), l, string(g.node.Name()))...)
 	waits := nodeHooks.Waits(g.node)
-	g.moment.set(TurnWait, waits.Longest.Seconds())
+	g.moment.set(measure.TurnWait, waits.Longest.Seconds())
 	list = append(list, g.turnWaits.step(now, waits, l.TurnWait, g.node)...)
 	g.at = now
 	list = groupAlike(append(list, more...))
@@ -126,7 +127,7 @@ func (g *gauges) goRuntime(now time.Time, l *Limits) (list []Reading) {
 	g.processors(max(now.Sub(g.at).Seconds(), 0.001))
 	if v := g.runtime[0].Value; v.Kind() == metrics.KindFloat64Histogram {
 		p99 := percentile99(&g.waits, v.Float64Histogram())
-		g.moment.set(Delay, p99)
+		g.moment.set(measure.Delay, p99)
 		if l.Latency > 0 && (p99 >= l.Latency.Seconds() || g.backlog.overloaded()) {
 			g.slow++
 		} else {
@@ -167,11 +168,11 @@ func (g *gauges) processors(took float64) {
 		}
 		return -1
 	}
-	g.moment.set(Heap, value(1))
-	g.moment.set(Goroutines, value(4))
+	g.moment.set(measure.Heap, value(1))
+	g.moment.set(measure.Goroutines, value(4))
 	if t, known := cpu.Used(); known {
 		if g.sums.used > 0 {
-			g.moment.set(Busy, min((t-g.sums.used).Seconds()/took/float64(runtime.GOMAXPROCS(0)), 1))
+			g.moment.set(measure.Busy, min((t-g.sums.used).Seconds()/took/float64(runtime.GOMAXPROCS(0)), 1))
 		}
 		g.sums.used = t
 	}
@@ -182,7 +183,7 @@ func (g *gauges) processors(took float64) {
 		g.sums.collected = (collecting - g.sums.collecting - (idle - g.sums.idle)) / max(all-g.sums.all, took*float64(runtime.GOMAXPROCS(0)))
 		g.sums.all, g.sums.collecting, g.sums.idle = all, collecting, idle
 	}
-	g.moment.set(Collecting, g.sums.part)
+	g.moment.set(measure.Collecting, g.sums.part)
 }
 
 // percentile99 is what one in a hundred has taken at least since the look before, whose counts are in before.
@@ -216,7 +217,7 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 	up, traffic := map[banyan.Atom]bool{}, uint64(0)
 	defer func() {
 		if g.sums.traffic > 0 {
-			g.moment.set(Traffic, since(g.sums.traffic, traffic, max(now.Sub(g.at).Seconds(), 0.001)))
+			g.moment.set(measure.Traffic, since(g.sums.traffic, traffic, max(now.Sub(g.at).Seconds(), 0.001)))
 		}
 		g.sums.traffic = traffic
 	}()
@@ -228,7 +229,7 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 	}
 	for _, k := range links {
 		traffic += k.BytesIn + k.BytesOut
-		if Guest(k.Node) || !k.Banyan && g.links[k.Node] == nil { // an Erlang node, or one that has yet to greet
+		if protocol.IsGuest(k.Node) || !k.Banyan && g.links[k.Node] == nil { // an Erlang node, or one that has yet to greet
 			continue
 		}
 		up[k.Node] = true
@@ -281,7 +282,3 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 func (g *gauges) event(now time.Time, what What, node banyan.Atom, text string) Event {
 	return Event{At: now, Node: g.node.Name(), What: what, On: string(node), Text: fmt.Sprintf(text, node)}
 }
-
-// Guest reports whether node belongs to a tool that connects briefly and does not join the cluster. The names of such
-// nodes begin with "banyan_".
-func Guest(node banyan.Atom) bool { return strings.HasPrefix(string(node), "banyan_") }

@@ -5,50 +5,16 @@ package sysmon
 import (
 	"slices"
 	"time"
-)
 
-// Measure names a node metric whose history a [Monitor] records.
-type Measure string
-
-// The recorded measures. Rates are per second.
-const (
-	Received   Measure = "received"   // rate of messages received by processes
-	Sent       Measure = "sent"       // rate of messages sent by processes
-	Waiting    Measure = "waiting"    // messages in mailboxes
-	Lost       Measure = "lost"       // rate of messages that were never handled
-	Busy       Measure = "busy"       // fraction of CPU time in use, 0 to 1
-	Collecting Measure = "collecting" // fraction of CPU time used by the garbage collector
-	Delay      Measure = "delay"      // 99th percentile of goroutine scheduling latency, in seconds
-	Heap       Measure = "heap"       // heap size in bytes
-	Goroutines Measure = "goroutines"
-	Processes  Measure = "processes"
-	Traffic    Measure = "traffic" // rate of bytes over all connections, in both directions
-
-	TurnWait Measure = "turn wait" // seconds: the longest current wait of a ready process for its turn
+	"github.com/banyan-go/banyan/internal/measure"
 )
 
 // measures are all of them. A rate is joined to its mean, anything else to its highest value: a peak must stay visible.
 var measures = [...]struct {
-	Measure
+	measure.Measure
 	mean bool
-}{{Received, true}, {Sent, true}, {Waiting, false}, {Lost, true}, {Busy, true}, {Collecting, true}, {Delay, false}, {Heap, false}, {Goroutines, false},
-	{Processes, false}, {Traffic, true}, {TurnWait, false}}
-
-// History holds the recent metrics of a node. Each series has one value per Step, and ends at End.
-type History struct {
-	End    time.Time
-	Step   time.Duration
-	Series []Series
-}
-
-// Immutable marks a History as safe to send between processes without copying.
-func (History) Immutable() {}
-
-// Series holds the values of one measure, oldest first. An unknown value is negative.
-type Series struct {
-	Measure Measure
-	Values  []float64
-}
+}{{measure.Received, true}, {measure.Sent, true}, {measure.Waiting, false}, {measure.Lost, true}, {measure.Busy, true}, {measure.Collecting, true}, {measure.Delay, false}, {measure.Heap, false}, {measure.Goroutines, false},
+	{measure.Processes, false}, {measure.Traffic, true}, {measure.TurnWait, false}}
 
 // moment is what was measured at one time, in the order of measures.
 type moment struct {
@@ -64,7 +30,7 @@ var unknown = func() (v [len(measures)]float32) {
 	return v
 }()
 
-func (m *moment) set(what Measure, v float64) {
+func (m *moment) set(what measure.Measure, v float64) {
 	for i := range measures {
 		if measures[i].Measure == what {
 			m.values[i] = float32(v)
@@ -127,17 +93,17 @@ func join(list []moment) [len(measures)]float32 {
 }
 
 // last gives what is remembered of the time before now, in so many steps.
-func (r *remembered) last(now time.Time, window time.Duration, steps int) History {
+func (r *remembered) last(now time.Time, window time.Duration, steps int) measure.History {
 	window = min(max(window, time.Duration(steps)*time.Second), coarseTime)
-	h := History{Step: window / time.Duration(steps)}
+	h := measure.History{Step: window / time.Duration(steps)}
 	h.End = now.Truncate(h.Step)
 	from := r.fine
 	if window > fineTime {
 		from = r.coarse
 	}
-	h.Series = make([]Series, len(measures))
+	h.Series = make([]measure.Series, len(measures))
 	for i := range measures {
-		h.Series[i] = Series{measures[i].Measure, make([]float64, steps)}
+		h.Series[i] = measure.Series{measures[i].Measure, make([]float64, steps)}
 	}
 	at := 0
 	for i := range steps {
@@ -161,7 +127,7 @@ const maxSteps = 1000
 
 // History returns the node's metrics for the last window, divided into the given number of steps (1 to 1,000). A step
 // is at least one second. The monitor keeps ten minutes at a resolution of one second, and two hours at ten seconds.
-func (m *Monitor) History(window time.Duration, steps int) History {
+func (internals) History(m *Monitor, window time.Duration, steps int) measure.History {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.past.last(time.Now(), window, min(max(steps, 1), maxSteps))

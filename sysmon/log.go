@@ -9,18 +9,9 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
-	"time"
+
+	"github.com/banyan-go/banyan/internal/measure"
 )
-
-// Record is a log record that [KeepLog] has retained.
-type Record struct {
-	At    time.Time
-	Level slog.Level
-	Text  string // the message and its attributes
-}
-
-// Immutable marks a Record as safe to send between processes without copying.
-func (Record) Immutable() {}
 
 // The bounds of what is remembered of a log.
 const (
@@ -31,7 +22,7 @@ const (
 // recorded are the last records of this program, of all handlers that KeepLog made.
 var recorded struct {
 	sync.Mutex
-	list []Record // a ring once it is full
+	list []measure.LogRecord // a ring once it is full
 	next int
 }
 
@@ -115,7 +106,7 @@ func (k *keeper) Handle(ctx context.Context, r slog.Record) error {
 	if len(text) > keepText {
 		text = strings.ToValidUTF8(text[:keepText], "") + "..."
 	}
-	x := Record{r.Time, r.Level, text}
+	x := measure.LogRecord{r.Time, r.Level, text}
 	recorded.Lock()
 	if len(recorded.list) < keepRecords {
 		recorded.list = append(recorded.list, x)
@@ -129,7 +120,7 @@ func (k *keeper) Handle(ctx context.Context, r slog.Record) error {
 
 // Records returns the latest records of level from or higher that [KeepLog] has retained in this program, oldest first.
 // most limits their number.
-func Records(from slog.Level, most int) (list []Record) {
+func (internals) Records(from slog.Level, most int) (list []measure.LogRecord) {
 	recorded.Lock()
 	defer recorded.Unlock()
 	n := len(recorded.list)

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -24,7 +25,7 @@ func TestKeepLogHidesSecrets(t *testing.T) {
 	l.With("admin", account{"sesame"}).Warn("log-in", slog.Group("user", "name", "ann", "password", password("sesame")),
 		slog.Group("", "key", password("sesame")))
 	want := "log-in admin.password=hidden user.name=ann user.password=hidden key=hidden"
-	if got := sysmon.Records(slog.LevelWarn, 1)[0].Text; got != want {
+	if got := friend.Of[sysmon.Monitor]().Records(slog.LevelWarn, 1)[0].Text; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

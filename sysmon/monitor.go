@@ -19,6 +19,9 @@ import (
 
 // Monitor polls one node, raises and clears its alarms, and records its events and metrics.
 type Monitor struct {
+	//lint:ignore U1000 friend.Of uses it
+	grant
+
 	node   *banyan.Node
 	limits atomic.Pointer[Limits]
 	untold atomic.Uint64 // events that subscribers had no room for
@@ -71,7 +74,7 @@ func Start(node *banyan.Node, limits ...Limits) *Monitor {
 		m.SetLimits(limits[0])
 	}
 	go m.run(ctx, newGauges(node))
-	node.AtStopUntil(m.done, func(context.Context) { m.Stop() })
+	nodeHooks.AtStopUntil(node, m.done, func(context.Context) { m.Stop() })
 	return m
 }
 

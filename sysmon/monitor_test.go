@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -116,7 +118,7 @@ func TestCrashesAndListeners(t *testing.T) {
 			}
 		}()
 		for range 3 {
-			ref, err := banyan.SpawnState(n, &patient{}, banyan.Supervised(&banyan.Child{ID: "printer"}))
+			ref, err := banyan.SpawnState(n, &patient{}, friend.Of[banyan.Node]().Supervised(&procinfo.Child{ID: "printer"}))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -16,7 +18,7 @@ func TestNamesakes(t *testing.T) {
 	ill(t, sysmon.Limits{Queue: 100, Handler: -1, Delay: -1}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
 		var pids []banyan.PID
 		for _, queue := range []int{20, 200, 20} {
-			ref, err := banyan.SpawnState(n, &patient{}, banyan.Supervised(&banyan.Child{ID: "printer"}))
+			ref, err := banyan.SpawnState(n, &patient{}, friend.Of[banyan.Node]().Supervised(&procinfo.Child{ID: "printer"}))
 			if err != nil {
 				t.Fatal(err)
 			}

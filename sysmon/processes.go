@@ -11,6 +11,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/measure"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // received is what a process had received.
@@ -33,11 +35,11 @@ type load struct {
 	kind      string
 	count     int
 	sum, most uint64
-	top       banyan.Sample
+	top       procinfo.Sample
 }
 
 // name is how people know a process.
-func name(s *banyan.Sample) string {
+func name(s *procinfo.Sample) string {
 	if name := cmp.Or(string(s.Name), s.Label); name != "" {
 		return name
 	}
@@ -49,7 +51,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	took := max(now.Sub(g.at).Seconds(), 0.001)
 	running := map[banyan.PID]run{}
 	loads, k := map[string]*load{}, &load{}
-	past, queue, count := g.node.Past(), 0, 0
+	past, queue, count := nodeHooks.Past(g.node), 0, 0
 	in, out := past.In, past.Out
 	var fresh []banyan.PID // supervisors
 	watching := g.supervisors.watching(g.node)
@@ -58,7 +60,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	if g.in == nil {
 		g.in = make([]received, g.node.Stats().Processes*9/8)
 	}
-	g.node.BriefSamples(func(s *banyan.Sample) bool {
+	nodeHooks.BriefSamples(g.node, func(s *procinfo.Sample) bool {
 		in, out, queue = in+s.In, out+s.Out, queue+s.Queue
 		count++
 		if s.Plain {
@@ -99,13 +101,13 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	list = slices.Concat(list, g.hot(loads, took, l), g.killed(now), g.supervisors.readings(now))
 	lost := st.DeadLetters + st.Overflows + st.Unhandled
 	if g.sums.in > 0 {
-		g.moment.set(Received, since(g.sums.in, in, took))
-		g.moment.set(Sent, since(g.sums.out, out, took))
-		g.moment.set(Lost, since(g.sums.lost, lost, took))
+		g.moment.set(measure.Received, since(g.sums.in, in, took))
+		g.moment.set(measure.Sent, since(g.sums.out, out, took))
+		g.moment.set(measure.Lost, since(g.sums.lost, lost, took))
 	}
 	g.sums.in, g.sums.out, g.sums.lost = max(in, 1), out, lost
-	g.moment.set(Waiting, float64(queue))
-	g.moment.set(Processes, float64(count))
+	g.moment.set(measure.Waiting, float64(queue))
+	g.moment.set(measure.Processes, float64(count))
 	refused := st.Overflows - min(g.untold, st.Overflows) // else the events of this alarm would raise it anew
 	if rate := since(g.sums.refused, refused, took); rate > 0 {
 		list = append(list, Reading{Kind: Refused, On: string(g.node.Name()), Over: true,
@@ -126,7 +128,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 const maxReadings = 50 * maxAlarms
 
 // busy adds what there is to say of a process that has work, and notes it in running.
-func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]run, now time.Time, l *Limits) []Reading {
+func (g *gauges) busy(list []Reading, s *procinfo.Sample, running map[banyan.PID]run, now time.Time, l *Limits) []Reading {
 	patience := time.Duration(1)
 	if g.slow > 0 { // handlers wait for a processor, too, and the alarm about the node says so
 		patience = slowFactor
@@ -146,7 +148,7 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 	if !long && !late {
 		return list
 	}
-	g.node.Complete(s)
+	nodeHooks.CompleteSample(g.node, s)
 	text := fmt.Sprintf("%s for %s (%s)", messagesWait(s.Queue), name(s), s.Kind)
 	if late {
 		text += fmt.Sprintf(", the oldest for %s or more", waited.Round(time.Second))
@@ -158,7 +160,7 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 }
 
 // track notes in running how long a server has been at its work. It is false for one that is not tracked.
-func (g *gauges) track(s *banyan.Sample, running map[banyan.PID]run, now time.Time) (run, bool) {
+func (g *gauges) track(s *procinfo.Sample, running map[banyan.PID]run, now time.Time) (run, bool) {
 	if !s.Running || s.Plain {
 		return run{}, false
 	}
@@ -252,8 +254,8 @@ type zombies struct {
 
 var nodeHooks = friend.Of[banyan.Node]()
 
-func (g *gauges) stuck(s *banyan.Sample, d time.Duration, now time.Time, over bool) Reading {
-	g.node.Complete(s)
+func (g *gauges) stuck(s *procinfo.Sample, d time.Duration, now time.Time, over bool) Reading {
+	nodeHooks.CompleteSample(g.node, s)
 	r := Reading{Kind: LongHandler, On: name(s), PID: s.PID, Over: over, processType: s.Kind}
 	how := "in one handler"
 	if s.Suspended {
@@ -293,7 +295,7 @@ func (g *gauges) hot(loads map[string]*load, took float64, l *Limits) (list []Re
 		if l.Hot <= 0 || rate < float64(l.Hot)/2 || k.most*5 < k.sum*4 || k.count < manyOfAKind || k.top.Runtime || k.top.Plain {
 			continue
 		}
-		g.node.Complete(&k.top)
+		nodeHooks.CompleteSample(g.node, &k.top)
 		who := name(&k.top)
 		list = append(list, Reading{Kind: HotProcess, On: who, PID: k.top.PID, Over: rate >= float64(l.Hot),
 			Text:   fmt.Sprintf("%s receives %.0f messages per second, %d %% of the total for %s", who, rate, k.most*100/k.sum, kind),

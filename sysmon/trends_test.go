@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 func TestTrends(t *testing.T) {
@@ -60,7 +61,7 @@ func TestBacklog(t *testing.T) {
 			var list []Reading
 			g.backlog.begin(goroutines)
 			for i := range uint32(3000) {
-				list = g.busy(list, &banyan.Sample{PID: banyan.PID{ID: i}, Running: true, Queue: 4}, running, now, &l)
+				list = g.busy(list, &procinfo.Sample{PID: banyan.PID{ID: i}, Running: true, Queue: 4}, running, now, &l)
 			}
 			g.backlog.end(now)
 			for _, r := range append(list, g.goRuntime(now, &l)...) {

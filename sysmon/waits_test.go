@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/measure"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -175,7 +176,7 @@ func TestBlockedHandlersDoNotWait(t *testing.T) {
 			var history remembered
 			history.add(g.moment)
 			series := history.last(time.Now().Add(time.Second), time.Second, 1).Series
-			i := slices.IndexFunc(series, func(s Series) bool { return s.Measure == TurnWait })
+			i := slices.IndexFunc(series, func(s measure.Series) bool { return s.Measure == measure.TurnWait })
 			return slices.ContainsFunc(readings, func(r Reading) bool { return r.Kind == LongWait }), series[i].Values[0]
 		}
 		// The scheduler needs some ticks to start that many turns.

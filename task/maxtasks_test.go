@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/task"
 )
 
@@ -23,7 +24,7 @@ func TestAwaitedTaskHasLeftItsPlace(t *testing.T) {
 		}
 		sup, err := banyan.Spawn(r.n, task.Supervise(task.SupervisorOptions{MaxTasks: 1}))
 		must(err)
-		var finish banyan.Latch
+		var finish pace.Latch
 		first, err := task.Async(r.n, func(ctx context.Context) (int, error) { return 0, finish.Wait(ctx) }, task.Under(sup))
 		must(err)
 		must(banyan.Suspend(r.ctx, sup.PID())) // so the next start stands before the news of that end

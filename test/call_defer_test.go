@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // deferring answers a call by a ticket that it hands to the test.
@@ -192,23 +193,23 @@ func TestDeferredReplyTooLate(t *testing.T) {
 // may serve another, which must not notice. The first handler waits by a Latch: with a channel it would hold its worker, and the 200
 // rounds would last until that has been replaced as often: on a busy machine longer than a call may.
 func TestDeferredThenTheHandlerEndsOtherwise(t *testing.T) {
-	for name, f := range map[string]func(self *banyan.Self, hold *banyan.Latch) (int, error){
-		"wrong ticket, then an error": func(self *banyan.Self, hold *banyan.Latch) (int, error) {
+	for name, f := range map[string]func(self *banyan.Self, hold *pace.Latch) (int, error){
+		"wrong ticket, then an error": func(self *banyan.Self, hold *pace.Latch) (int, error) {
 			_ = banyan.Defer[string](self)
 			_ = hold.Wait(self)
 			return 0, errBoom
 		},
-		"answered, then an error": func(self *banyan.Self, hold *banyan.Latch) (int, error) {
+		"answered, then an error": func(self *banyan.Self, hold *pace.Latch) (int, error) {
 			_ = banyan.Defer[int](self).Reply(1)
 			_ = hold.Wait(self)
 			return 0, errBoom
 		},
-		"answered, then a panic": func(self *banyan.Self, hold *banyan.Latch) (int, error) {
+		"answered, then a panic": func(self *banyan.Self, hold *pace.Latch) (int, error) {
 			_ = banyan.Defer[int](self).Reply(1)
 			_ = hold.Wait(self)
 			panic(errBoom)
 		},
-		"wrong ticket, then a panic": func(self *banyan.Self, hold *banyan.Latch) (int, error) {
+		"wrong ticket, then a panic": func(self *banyan.Self, hold *pace.Latch) (int, error) {
 			_ = banyan.Defer[string](self)
 			_ = hold.Wait(self)
 			panic(errBoom)
@@ -221,7 +222,7 @@ func TestDeferredThenTheHandlerEndsOtherwise(t *testing.T) {
 			in(t, n, caller, func(self *banyan.Self) { // a process uses one call again and again
 				for i := range 200 {
 					_, first := spawnLab(t, n)
-					var hold banyan.Latch
+					var hold pace.Latch
 					_, _ = banyan.Call(self, first, ask{func(self *banyan.Self) (int, error) { return f(self, &hold) }})
 					v, err := banyan.Call(self, second, ask{func(*banyan.Self) (int, error) {
 						hold.Open() // the first handler ends while the same call is at the second server

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // Each call counts once, as what its caller was told.
@@ -40,8 +42,8 @@ func TestCallTotals(t *testing.T) {
 		call(b, func(*banyan.Self) (int, error) { panic("b dies") })
 		call(b, func(*banyan.Self) (int, error) { return 1, nil })
 		time.Sleep(3 * time.Second) //lint:sleep in virtual time, until a is awake
-		want := banyan.CallTotals{Answered: 5, Refused: 2, TimedOut: 1, GivenUp: 1, Died: 1, NotDelivered: 1}
-		if got := n.CallTotals(); got != want {
+		want := procinfo.CallTotals{Answered: 5, Refused: 2, TimedOut: 1, GivenUp: 1, Died: 1, NotDelivered: 1}
+		if got := friend.Of[banyan.Node]().CallTotals(n); got != want {
 			t.Errorf("%+v, want %+v", got, want)
 		}
 	})

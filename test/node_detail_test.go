@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 func TestProcessDetail(t *testing.T) {
@@ -19,15 +21,16 @@ func TestProcessDetail(t *testing.T) {
 			self.Monitor(b.PID())
 			self.MonitorName("b", "")
 		})
-		d, ok := n.Detail(a.PID())
+		d, ok := friend.Of[banyan.Node]().Detail(n, a.PID())
 		if !ok || len(d.Watches) != 2 || len(d.WatchedBy) != 0 || !d.GroupLeader.IsZero() ||
-			!slices.Contains(d.Watches, banyan.Watch{PID: b.PID()}) || !slices.Contains(d.Watches, banyan.Watch{Name: "b", Node: n.Name()}) {
+			!slices.Contains(d.Watches, procinfo.Watch{PID: b.PID()}) || !slices.Contains(d.Watches, procinfo.Watch{Name: "b", Node: n.Name()}) {
 			t.Errorf("%+v %v", d, ok)
 		}
-		if d, ok = n.Detail(b.PID()); !ok || !slices.Equal(d.WatchedBy, []banyan.PID{a.PID(), a.PID()}) {
+		d, ok = friend.Of[banyan.Node]().Detail(n, b.PID())
+		if !ok || !slices.Equal(d.WatchedBy, []banyan.PID{a.PID(), a.PID()}) {
 			t.Errorf("%+v %v", d, ok)
 		}
-		if _, ok = n.Detail(banyan.PID{Node: n.Name(), ID: 1}); ok {
+		if _, ok := friend.Of[banyan.Node]().Detail(n, banyan.PID{Node: n.Name(), ID: 1}); ok {
 			t.Error("a process that is not there")
 		}
 	})
@@ -40,8 +43,8 @@ func TestTimersOfAProcess(t *testing.T) {
 			self.SendAfter(time.Hour, "tea")
 			self.Every(time.Minute, 7)
 		})
-		d, _ := n.Detail(a.PID())
-		slices.SortFunc(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
+		d, _ := friend.Of[banyan.Node]().Detail(n, a.PID())
+		slices.SortFunc(d.Timers, func(a, b procinfo.TimerInfo) int { return cmp.Compare(a.In, b.In) })
 		if len(d.Timers) != 2 || d.Timers[0].Every != time.Minute || d.Timers[0].Message != "int" || d.Timers[1].Message != "string" ||
 			d.Timers[1].In < time.Hour-time.Second || d.Timers[1].In > time.Hour+time.Second {
 			t.Errorf("%+v", d.Timers)

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // worksWell answers, and fails when it is told to.
@@ -26,9 +28,9 @@ func (breakDown) Cast(*worksWell, *banyan.Self) error { return errors.New("broke
 
 func TestSamplesAndTotals(t *testing.T) {
 	bubble(t, func(t *testing.T, n *banyan.Node) {
-		child := &banyan.Child{ID: "greeter"}
+		child := &procinfo.Child{ID: "greeter"}
 		child.Restarts.Store(2)
-		ref, err := banyan.SpawnState(n, &worksWell{}, banyan.Supervised(child))
+		ref, err := banyan.SpawnState(n, &worksWell{}, friend.Of[banyan.Node]().Supervised(child))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,8 +43,8 @@ func TestSamplesAndTotals(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		seen := map[banyan.PID]banyan.Sample{}
-		n.Samples(func(s *banyan.Sample) bool {
+		seen := map[banyan.PID]procinfo.Sample{}
+		friend.Of[banyan.Node]().Samples(n, func(s *procinfo.Sample) bool {
 			seen[s.PID] = *s
 			return true
 		})
@@ -55,7 +57,7 @@ func TestSamplesAndTotals(t *testing.T) {
 		if i, _ := n.Info(ref.PID()); i.Label != "greeter" || i.Restarts != 2 || i.Started.IsZero() {
 			t.Errorf("%+v", i)
 		}
-		if allocs := testing.AllocsPerRun(10, func() { n.Samples(func(*banyan.Sample) bool { return true }) }); allocs > 1 { // the sample, which f might keep
+		if allocs := testing.AllocsPerRun(10, func() { friend.Of[banyan.Node]().Samples(n, func(*procinfo.Sample) bool { return true }) }); allocs > 1 { // the sample, which f might keep
 			t.Errorf("%v allocations", allocs)
 		}
 
@@ -63,10 +65,10 @@ func TestSamplesAndTotals(t *testing.T) {
 			t.Fatal(err)
 		}
 		gone(t, n, ref.PID())
-		if got := n.Totals(); got.Started != 2 || got.Restarted != 1 || got.Crashed != 1 || got.In != 4 {
+		if got := friend.Of[banyan.Node]().Totals(n); got.Started != 2 || got.Restarted != 1 || got.Crashed != 1 || got.In != 4 {
 			t.Errorf("%+v", got)
 		}
-		list := n.Crashes()
+		list := friend.Of[banyan.Node]().Crashes(n)
 		if len(list) != 1 || list[0].PID != ref.PID() || list[0].Label != "greeter" || list[0].Reason != "broken" || !strings.HasSuffix(list[0].LastMessage, "breakDown") {
 			t.Errorf("%+v", list)
 		}
@@ -78,7 +80,7 @@ func TestSamplesAndTotals(t *testing.T) {
 			_ = banyan.Cast(outside(n), r, breakDown{})
 			gone(t, n, r.PID())
 		}
-		list = n.Crashes()
+		list = friend.Of[banyan.Node]().Crashes(n)
 		if len(list) != 64 || list[0].PID == ref.PID() {
 			t.Errorf("%d are remembered, the first %v", len(list), list[0].PID)
 		}

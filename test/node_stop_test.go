@@ -14,6 +14,7 @@ import (
 	"weak"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // unstopped is a node that the test stops itself.
@@ -272,20 +273,20 @@ func TestAtStopUntil(t *testing.T) {
 	over := make(chan struct{})
 	kept := func() weak.Pointer[[64]byte] {
 		big := new([64]byte)
-		n.AtStopUntil(over, func(context.Context) { called += 100 + int(big[0]) })
+		friend.Of[banyan.Node]().AtStopUntil(n, over, func(context.Context) { called += 100 + int(big[0]) })
 		return weak.Make(big)
 	}()
-	n.AtStopUntil(make(chan struct{}), func(context.Context) { called++ })
+	friend.Of[banyan.Node]().AtStopUntil(n, make(chan struct{}), func(context.Context) { called++ })
 	close(over)
 	n.AtStop(func(context.Context) { called++ })
 	if runtime.GC(); kept.Value() != nil {
 		t.Error("the node keeps the function")
 	}
-	n.AtStopUntil(over, func(context.Context) { called += 100 })
+	friend.Of[banyan.Node]().AtStopUntil(n, over, func(context.Context) { called += 100 })
 	if err := n.Stop(context.Background()); err != nil || called != 2 {
 		t.Errorf("%v, %d", err, called)
 	}
-	if n.AtStopUntil(over, func(context.Context) { called += 100 }); called != 2 {
+	if friend.Of[banyan.Node]().AtStopUntil(n, over, func(context.Context) { called += 100 }); called != 2 {
 		t.Errorf("called after the stop: %d", called)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // slowSpawner is a link to a node that answers no spawn by itself.
@@ -20,23 +21,23 @@ type slowSpawner struct {
 	asked func() // called within Send of a spawn
 }
 
-func (k *slowSpawner) Send(s *banyan.Signal) error {
+func (k *slowSpawner) Send(s *transport.Signal) error {
 	switch s.Op {
-	case banyan.OpSpawn:
+	case transport.OpSpawn:
 		k.sent <- *s
 		if k.asked != nil {
 			k.asked()
 		}
-	case banyan.OpExit, banyan.OpDemonitor, banyan.OpUnlink:
+	case transport.OpExit, transport.OpDemonitor, transport.OpUnlink:
 		k.sent <- *s
 	}
 	return nil
 }
 
 // started is the late answer to a spawn.
-func (k *slowSpawner) started(s banyan.Signal, id uint32) banyan.PID {
+func (k *slowSpawner) started(s transport.Signal, id uint32) banyan.PID {
 	pid := banyan.PID{Node: "quick@sim", ID: id, Creation: 7}
-	k.port.Deliver(k, &banyan.Signal{Op: banyan.OpSpawnReply, To: s.From, Ref: s.Ref, From: pid, Linked: s.Spawn.Link, Monitored: s.Spawn.Monitor})
+	k.port.Deliver(k, &transport.Signal{Op: transport.OpSpawnReply, To: s.From, Ref: s.Ref, From: pid, Linked: s.Spawn.Link, Monitored: s.Spawn.Monitor})
 	return pid
 }
 
@@ -57,7 +58,7 @@ func TestSpawnGivenUp(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				k := &slowSpawner{quickKiller: quickKiller{sent: make(chan banyan.Signal, 100)}}
+				k := &slowSpawner{quickKiller: quickKiller{sent: make(chan transport.Signal, 100)}}
 				n, err := banyan.Start("gives_up@sim", banyan.WithTransport(k), banyan.WithLogger(slog.New(slog.DiscardHandler)))
 				if err != nil {
 					t.Fatal(err)
@@ -90,7 +91,7 @@ func TestSpawnGivenUp(t *testing.T) {
 						t.Fatal(err)
 					}
 					close(end)
-					k.port.Deliver(k, &banyan.Signal{Op: banyan.OpExit, From: pid, To: parent, Reason: errBoom})
+					k.port.Deliver(k, &transport.Signal{Op: transport.OpExit, From: pid, To: parent, Reason: errBoom})
 					if err := <-result; err != nil {
 						t.Error("the end of a child was not heard of:", err)
 					}
@@ -102,8 +103,8 @@ func TestSpawnGivenUp(t *testing.T) {
 					}
 					pid := k.started(asked, 9)
 					if test.parentUp {
-						k.port.Deliver(k, &banyan.Signal{Op: banyan.OpExit, From: pid, To: parent, Reason: errBoom})
-						k.port.Deliver(k, &banyan.Signal{Op: banyan.OpDown, From: pid, To: parent, Ref: asked.Ref, Reason: errBoom})
+						k.port.Deliver(k, &transport.Signal{Op: transport.OpExit, From: pid, To: parent, Reason: errBoom})
+						k.port.Deliver(k, &transport.Signal{Op: transport.OpDown, From: pid, To: parent, Ref: asked.Ref, Reason: errBoom})
 						close(end)
 						errorIs(t, <-result, banyan.ErrTimeout)
 					}
@@ -112,13 +113,13 @@ func TestSpawnGivenUp(t *testing.T) {
 					<-ended
 				}
 				synctest.Wait()
-				got := map[banyan.Op]banyan.Signal{}
+				got := map[transport.Op]transport.Signal{}
 				for len(k.sent) > 0 {
 					s := <-k.sent
 					got[s.Op] = s
 				}
-				exit, exited := got[banyan.OpExit]
-				_, unwatched := got[banyan.OpDemonitor]
+				exit, exited := got[transport.OpExit]
+				_, unwatched := got[transport.OpDemonitor]
 				if exited != (test.linked && !test.inTime) || !test.inTime && unwatched != test.watched {
 					t.Errorf("sent %+v", got)
 				}
@@ -133,7 +134,7 @@ func TestSpawnGivenUp(t *testing.T) {
 
 // The answer and the end of the wait may come together: then either there is a child, linked and known, or an error and no child.
 func TestSpawnGivenUpAtTheLastMoment(t *testing.T) {
-	k := &slowSpawner{quickKiller: quickKiller{sent: make(chan banyan.Signal, 10_000)}}
+	k := &slowSpawner{quickKiller: quickKiller{sent: make(chan transport.Signal, 10_000)}}
 	n, err := banyan.Start("last_moment@sim", banyan.WithTransport(k), banyan.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
@@ -166,7 +167,7 @@ func TestSpawnGivenUpAtTheLastMoment(t *testing.T) {
 		})
 		err := next(t, ended)
 		s := <-k.sent
-		if want := map[bool]banyan.Op{true: banyan.OpUnlink, false: banyan.OpExit}[err == nil]; s.Op != want || err != nil && !errors.Is(err, context.Canceled) {
+		if want := map[bool]transport.Op{true: transport.OpUnlink, false: transport.OpExit}[err == nil]; s.Op != want || err != nil && !errors.Is(err, context.Canceled) {
 			t.Fatalf("round %d: %v, and then %+v was sent", id, err, s)
 		}
 	}

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 func TestLatch(t *testing.T) {
 	inEach(t, func(t *testing.T, n *banyan.Node, ctx context.Context) {
-		var l banyan.Latch
+		var l pace.Latch
 		start := time.Now()
 		if err := l.Wait(banyan.Within(ctx, time.Second)); !errors.Is(err, banyan.ErrTimeout) || time.Since(start) != time.Second {
 			t.Error(err, time.Since(start))
@@ -38,7 +40,7 @@ func TestLatch(t *testing.T) {
 
 func TestLatchAndExitSignals(t *testing.T) {
 	bubble(t, func(t *testing.T, n *banyan.Node) {
-		var l banyan.Latch
+		var l pace.Latch
 		pid, ended := plain(t, n, func(self *banyan.Self) error { return l.Wait(self) })
 		synctest.Wait()
 		if err := banyan.SendExit(outside(n), pid, errBoom); err != nil {
@@ -66,19 +68,19 @@ func TestRunAtOnThisNode(t *testing.T) {
 		n.Export("jobs", "die", 0, func(self *banyan.Self, _ []any) error {
 			return banyan.SendExit(self, self.PID(), banyan.ErrKill)
 		})
-		reason, err := banyan.RunAt(ctx, n.Name(), "jobs", "answer", []any{42})
+		reason, err := friend.Of[banyan.Node]().RunAt(ctx, n.Name(), "jobs", "answer", []any{42})
 		if term := (*banyan.TermError)(nil); err != nil || !errors.As(reason, &term) || term.Term != 42 {
 			t.Error(reason, err)
 		}
 		var undef *banyan.UndefinedError
-		if reason, err := banyan.RunAt(ctx, "", "jobs", "answer", nil); err != nil || !errors.As(reason, &undef) || undef.Function != "answer" {
+		if reason, err := friend.Of[banyan.Node]().RunAt(ctx, "", "jobs", "answer", nil); err != nil || !errors.As(reason, &undef) || undef.Function != "answer" {
 			t.Error(reason, err)
 		}
-		if reason, err := banyan.RunAt(ctx, "", "jobs", "die", nil); err != nil || reason != banyan.ErrKilled {
+		if reason, err := friend.Of[banyan.Node]().RunAt(ctx, "", "jobs", "die", nil); err != nil || reason != banyan.ErrKilled {
 			t.Error(reason, err)
 		}
 		start := time.Now()
-		if _, err := banyan.RunAt(banyan.Within(ctx, time.Second), "", "jobs", "sleep", nil); !errors.Is(err, banyan.ErrTimeout) || time.Since(start) != time.Second {
+		if _, err := friend.Of[banyan.Node]().RunAt(banyan.Within(ctx, time.Second), "", "jobs", "sleep", nil); !errors.Is(err, banyan.ErrTimeout) || time.Since(start) != time.Second {
 			t.Error(err, time.Since(start))
 		}
 	})

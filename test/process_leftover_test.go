@@ -12,6 +12,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/leftover"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // scribe writes down what it hears.
@@ -59,8 +62,8 @@ func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := banyantest.Node(t)
 		ctx := n.Context(t.Context())
-		leave := func(why error) (left []banyan.Leftover) {
-			ref, err := banyan.SpawnState(n, &scribe{}, banyan.Leftovers(func(list []banyan.Leftover) { left = list }))
+		leave := func(why error) (left []turn.Leftover) {
+			ref, err := banyan.SpawnState(n, &scribe{}, friend.Of[banyan.Node]().Leftovers(func(list []turn.Leftover) { left = list }))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -94,8 +97,8 @@ func TestLeftovers(t *testing.T) {
 			t.Fatalf("%d notes are left", len(left))
 		}
 		for i, l := range left { // as if they came from another node
-			name, fields := l.Name()
-			c, ok := banyan.NewLeftover[*scribe](name, fields)
+			name, fields := friend.Of[banyan.Node]().LeftoverName(l)
+			c, ok := leftover.New[*scribe](name, fields)
 			if !ok {
 				t.Fatalf("%q is not known", name)
 			}
@@ -111,7 +114,7 @@ func TestLeftovers(t *testing.T) {
 		<-time.After(time.Second)
 		ref, err := banyan.Spawn(n, func(_ context.Context, self *banyan.Self) (*scribe, error) {
 			banyan.CastAfter[*scribe](self, time.Minute, number{61}) // so it needs no other one
-			self.Inherit(left)
+			friend.Of[banyan.Node]().Inherit(self, left)
 			return &scribe{}, nil
 		})
 		if err != nil {
@@ -133,7 +136,7 @@ func TestLeftovers(t *testing.T) {
 		if got, err := banyan.Call(ctx, ref, readScribe{}); got != want+" after a minute 61]" || err != nil {
 			t.Errorf("%v, %v", got, err)
 		}
-		if _, ok := banyan.NewLeftover[*scribe]("leftover_nothing", 1); ok {
+		if _, ok := leftover.New[*scribe]("leftover_nothing", 1); ok {
 			t.Error("there is a note of a name that nobody has given")
 		}
 	})

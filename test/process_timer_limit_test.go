@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 type longTimer struct{}
@@ -21,11 +23,11 @@ func (longTimerFires) Cast(*longTimer, *banyan.Self) error { return nil }
 func TestLongestTimerIsNotOverdue(t *testing.T) {
 	bubble(t, func(t *testing.T, n *banyan.Node) {
 		<-time.After(time.Minute)
-		left := make(chan []banyan.Leftover, 1)
+		left := make(chan []turn.Leftover, 1)
 		ref, err := banyan.Spawn(n, func(_ context.Context, self *banyan.Self) (*longTimer, error) {
 			banyan.CastAfter[*longTimer](self, math.MaxInt64, longTimerFires{})
 			return &longTimer{}, nil
-		}, banyan.Leftovers(func(l []banyan.Leftover) { left <- l }))
+		}, friend.Of[banyan.Node]().Leftovers(func(l []turn.Leftover) { left <- l }))
 		if err != nil {
 			t.Fatal(err)
 		}

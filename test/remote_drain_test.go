@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // A node that drains says so to itself, too: once for each change.
@@ -13,7 +14,7 @@ func TestDrainingHere(t *testing.T) {
 	bubble(t, func(t *testing.T, n *banyan.Node) {
 		l, ref := spawnLab(t, n)
 		in(t, n, ref, func(self *banyan.Self) { self.MonitorNodes(true) })
-		before := n.NodesVersion()
+		before := friend.Of[banyan.Node]().NodesVersion(n)
 		for _, on := range []bool{true, true, false, false} {
 			n.SetDraining(on)
 			if n.Draining(n.Name()) != on {
@@ -26,7 +27,7 @@ func TestDrainingHere(t *testing.T) {
 			}
 		}
 		none(t, l.infos)
-		if n.NodesVersion() == before || n.Draining("nowhere@h") {
+		if friend.Of[banyan.Node]().NodesVersion(n) == before || n.Draining("nowhere@h") {
 			t.Error("the version stays, or nobody drains")
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/errclass"
 	errorchain "github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -156,7 +157,7 @@ func (a activity[I, O]) bind(r *Run, e entry, input I) work {
 		if a.to != "" {
 			ctx, sent = placeHooks.WatchOnce(ctx)
 		}
-		err := banyan.Intercept(ctx, step, func(ctx context.Context) (err error) {
+		err := friend.Of[banyan.Node]().Intercept(ctx, step, func(ctx context.Context) (err error) {
 			out, err = a.f(ctx, input)
 			return err
 		})

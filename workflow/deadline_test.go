@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -187,7 +188,7 @@ func TestUndoOutlastsAnOutage(t *testing.T) {
 	runCluster(t, 1, func(c *servicetest.Cluster) {
 		expectFailing := func(want int) {
 			t.Helper()
-			if got := c.Service(0).Placer.Outbox().Failing; got != want {
+			if got := friend.Of[place.Placer]().Outbox(c.Service(0).Placer).Failing; got != want {
 				t.Errorf("got %d failing undos for the alarm, want %d", got, want)
 			}
 		}

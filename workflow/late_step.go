@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // A function that has not changed reaches all stored steps of a branch before it begins a new one there. So if the run
@@ -136,7 +136,7 @@ func (b *branches) awaitReplay(done func() bool) bool {
 	defer b.addChecking(-1)
 	end := time.Now().Add(maxReplayWait)
 	for pause := time.Millisecond; !done() && b.replaying(); pause = min(2*pause, 100*time.Millisecond) {
-		if time.Now().After(end) || !pace.Sleep(b.x.ctx, pause) {
+		if time.Now().After(end) || !backoff.Sleep(b.x.ctx, pause) {
 			return false
 		}
 	}

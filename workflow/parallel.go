@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // Parallel runs the branches concurrently, waits for all of them, and returns their errors combined by
@@ -286,7 +286,7 @@ const (
 // suspended, and continue in the next job.
 func (b *branches) follow(ctx context.Context) {
 	defer b.stopWaiting()
-	for pause := followDelay; pace.Sleep(ctx, pause); {
+	for pause := followDelay; backoff.Sleep(ctx, pause); {
 		names := b.blockedNames()
 		b.x.journal.commit() // the entity must know of each wait in names
 		if b.x.journal.failure() != nil {

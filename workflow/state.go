@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
@@ -260,7 +261,7 @@ func (s *state) addJob(self *banyan.Self) error {
 	if t.Stepless {
 		opts = append(opts, placeHooks.SteplessJob())
 	}
-	return d.job.Enqueue(banyan.WithCarried(self, s.Carried), t, opts...)
+	return d.job.Enqueue(friend.Of[banyan.Node]().WithCarried(self, s.Carried), t, opts...)
 }
 
 // definition returns the run's workflow. If this node has none, it parks the run.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -38,7 +39,7 @@ func (s *state) startChild(self *banyan.Self, e entry, hasUndo bool) error {
 		Posted:        now(),
 		Trusted:       s.trusted(),
 	}
-	return place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), m)
+	return place.Post(friend.Of[banyan.Node]().WithCarried(self, s.Carried), runs.Of(e.To), m)
 }
 
 func (s *state) longestKeep() time.Duration {
@@ -119,7 +120,7 @@ func (s *state) registerChildren(self *banyan.Self) error {
 	m := registration{Keys: s.relatives(), Keep: s.longestKeep()}
 	s.Family.LongestKeep = m.Keep
 	s.Family.Former = key
-	return place.Post(banyan.WithCarried(self, ""), runs.Of(key), m)
+	return place.Post(friend.Of[banyan.Node]().WithCarried(self, ""), runs.Of(key), m)
 }
 
 type registration struct {
@@ -137,7 +138,7 @@ func (m registration) Cast(s *state, self *banyan.Self) error {
 func (s *state) erase(self *banyan.Self) error {
 	for _, key := range s.relatives() {
 		// Without the caller's carried values, the posts to all children fit into one turn.
-		if err := place.Post(banyan.WithCarried(self, ""), runs.Of(key), erasure{}); err != nil {
+		if err := place.Post(friend.Of[banyan.Node]().WithCarried(self, ""), runs.Of(key), erasure{}); err != nil {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -57,7 +58,7 @@ func (s *state) delayTimeouts(self *banyan.Self, at int64) {
 		var pause time.Duration
 		switch {
 		case slices.ContainsFunc(w.signals(), mayArrive()):
-			pause = min(retry.FirstPause<<min(w.Delays, patientDelays), retry.LastPause)
+			pause = backoff.Nth(w.Delays, retry.FirstPause, retry.LastPause)
 			w.Delays++
 			if w.Delays >= patientDelays {
 				doubt = signalDelayed

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -29,7 +30,7 @@ const (
 )
 
 func (s *state) checkLater(first time.Duration) {
-	s.Check = after(min(first<<min(s.Checks, 10), lastCheck))
+	s.Check = after(backoff.Nth(s.Checks, first, min(first<<10, lastCheck)))
 }
 
 // setReminders sets the timer to the earliest time at which the run has something to do.

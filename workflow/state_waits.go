@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -145,7 +146,7 @@ func (s *state) interrupt(self *banyan.Self, why interruption, selected func(wai
 		}
 		// Without the caller's carried values, the posts to all children fit into one turn.
 		m := control{Action: actionCancel, ParentHasUndo: hasUndo()}
-		if err := place.Post(banyan.WithCarried(self, ""), runs.Of(w.To), m); err != nil {
+		if err := place.Post(friend.Of[banyan.Node]().WithCarried(self, ""), runs.Of(w.To), m); err != nil {
 			return err
 		}
 		s.Waits[i].Canceled = true

@@ -197,7 +197,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	if err != nil {
 		return run.wrap("start", err)
 	}
-	carried, err := banyan.Carried(ctx)
+	carried, err := friend.Of[banyan.Node]().CarriedBy(ctx)
 	if err != nil {
 		return run.wrap("start", err)
 	}

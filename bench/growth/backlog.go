@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -115,7 +115,7 @@ func (b *backlogRun) fill(ctx context.Context) error {
 	if err := b.insist(ctx, 0, "/pause"); err != nil {
 		return err
 	}
-	pace.Sleep(ctx, settleTime)
+	backoff.Sleep(ctx, settleTime)
 	keys := keysByShard(*jobs / jobsPerKey)
 	const clients = 6
 	errs := make([]error, clients)

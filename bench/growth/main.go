@@ -26,7 +26,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
@@ -128,7 +128,7 @@ func (c cluster) await(ctx context.Context, path string, want int) error {
 		if crash := c.group.Crashed(); crash != nil {
 			return crash
 		}
-		if !pace.Sleep(ctx, 500*time.Millisecond) {
+		if !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return errors.Join(fmt.Errorf("%s is %d, want %d", path, got, want), err, ctx.Err())
 		}
 	}

@@ -20,8 +20,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/postgres"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/ops"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -164,7 +164,7 @@ func (n *node) visitEachShard(r *http.Request) (int, error) {
 		calls.Go(func() {
 			for i := caller; i < kinds*defaultShards && ctx.Err() == nil; {
 				if _, err := banyan.Call(ctx, n.kinds[i%kinds].Of(keys[i/kinds]), visit{}); err != nil {
-					pace.Sleep(ctx, 50*time.Millisecond)
+					backoff.Sleep(ctx, 50*time.Millisecond)
 					continue
 				}
 				i += callers

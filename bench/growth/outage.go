@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
 
@@ -38,9 +38,9 @@ func outage(ctx context.Context) error {
 		}
 		var times []time.Duration
 		for range *rounds {
-			pace.Sleep(ctx, settleTime)
+			backoff.Sleep(ctx, settleTime)
 			server.Crash()
-			pace.Sleep(ctx, outageTime)
+			backoff.Sleep(ctx, outageTime)
 			if err := server.Start(); err != nil {
 				return err
 			}

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // settleTime follows each change. It covers the loading of shards, and the moves that begin three seconds later.
@@ -53,7 +53,7 @@ func (results costs) measure(ctx context.Context, c cluster, shards int) error {
 		if err := c.await(ctx, "/shards", kinds*shards); err != nil {
 			return err
 		}
-		pace.Sleep(ctx, wait)
+		backoff.Sleep(ctx, wait)
 		after, err := c.sum(ctx, "/cpu")
 		results[name] = append(results[name], time.Duration(after-before)*time.Microsecond)
 		return err

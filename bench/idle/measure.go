@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -52,17 +54,17 @@ func measure(ctx context.Context, placer *place.Placer, settleTimeout, window ti
 	runtime.ReadMemStats(&after)
 	r.HeapBytes, r.GCCycles = before.HeapAlloc+before.StackInuse, after.NumGC-before.NumGC
 	r.Goroutines = runtime.NumGoroutine()
-	r.Awake = placer.Entities(ctx, 0)[0].Awake
+	r.Awake = friend.Of[place.Placer]().Entities(placer, ctx, 0)[0].Awake
 	return r, nil
 }
 
 // settle reports whether the node settled before the timeout.
 func settle(ctx context.Context, placer *place.Placer, timeout time.Duration) bool {
-	var previous place.EntityFigures
+	var previous ops.EntityFigures
 	quiet := 0
 	for deadline := time.Now().Add(timeout); quiet < quietSeconds && time.Now().Before(deadline); {
 		busy := cpuPercent(time.Second) >= quietPercent
-		now := placer.Entities(ctx, 0)[0]
+		now := friend.Of[place.Placer]().Entities(placer, ctx, 0)[0]
 		changed := now.Shards != previous.Shards || now.Awake != previous.Awake
 		quiet++
 		if busy || changed || now.Shards == 0 || placer.Ready() != nil {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	backend "github.com/banyan-go/banyan/contrib/postgres"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -159,14 +160,14 @@ func runBanyanNode(args []string, scaling bool) {
 				return banyan.Call(ctx, counters.Of(key), mixedIncrement{})
 			},
 			opSettle: func(ctx context.Context, _ string) (int64, error) {
-				for s.Placer.Outbox().Posts > 0 && ctx.Err() == nil {
+				for friend.Of[place.Placer]().Outbox(s.Placer).Posts > 0 && ctx.Err() == nil {
 					time.Sleep(time.Millisecond)
 				}
 				return 0, ctx.Err()
 			},
 		})
 		mux.HandleFunc("GET /shards", func(w http.ResponseWriter, r *http.Request) {
-			service.Answer(w, s.Placer.Entities(r.Context(), 0)[0].Shards, nil)
+			service.Answer(w, friend.Of[place.Placer]().Entities(s.Placer, r.Context(), 0)[0].Shards, nil)
 		})
 		mux.HandleFunc("POST /fill/{row}/{from}/{to}", func(w http.ResponseWriter, r *http.Request) {
 			from, _ := strconv.Atoi(r.PathValue("from")) // the benchmark itself is the client
@@ -189,7 +190,7 @@ func runBanyanNode(args []string, scaling bool) {
 			}))
 		})
 		addJobRoutes(mux, &jobsRunHere, func(context.Context) error { return nil }, func(ctx context.Context) error {
-			for s.Placer.Outbox().Jobs > 0 && ctx.Err() == nil {
+			for friend.Of[place.Placer]().Outbox(s.Placer).Jobs > 0 && ctx.Err() == nil {
 				time.Sleep(jobPollInterval)
 			}
 			return ctx.Err()

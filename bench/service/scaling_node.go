@@ -13,7 +13,9 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/cpu"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/pg"
+	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/service"
 )
@@ -90,6 +92,6 @@ func readPlacement(ctx context.Context, s *service.Service) (nodePlacement, erro
 	for _, ref := range refs {
 		members[ref.PID().Node] = true
 	}
-	shards := s.Placer.Entities(ctx, 0)[0].Shards
+	shards := friend.Of[place.Placer]().Entities(s.Placer, ctx, 0)[0].Shards
 	return nodePlacement{Members: len(members), Shards: shards, Groups: groups.String()}, nil
 }

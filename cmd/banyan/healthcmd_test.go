@@ -97,7 +97,7 @@ var waysToBreakACluster = []struct {
 		"nrr", ops.Failing, "The database has no quorum; 2 nodes are missing",
 	},
 	{"a drain", func(c *brokenCluster) {
-		harness.Check(c.t, cluster.At("n1@sim").Quiesce(banyan.Within(c.On(0), time.Minute)))
+		harness.Check(c.t, clusterHooks.At("n1@sim").Quiesce(banyan.Within(c.On(0), time.Minute)))
 	}, "rnr", ops.Degraded, "1 node is draining"},
 	{"a failing check", func(c *brokenCluster) {
 		c.addCheck(1, func(context.Context) error { return errors.New("no paper") })
@@ -224,7 +224,7 @@ func TestNodeThatJoinsLaterKnowsWhoIsMissing(t *testing.T) {
 
 		ctx := banyan.Within(sim.Node("e@sim").Context(t.Context()), time.Minute)
 		witness := witnessOf(ctx, "e@sim", "d@sim")
-		harness.Check(t, errors.Join(mayForget(ctx, witness, "d@sim"), cluster.At(witness).Forget(ctx, "d@sim")))
+		harness.Check(t, errors.Join(mayForget(ctx, witness, "d@sim"), clusterHooks.At(witness).Forget(ctx, "d@sim")))
 		<-time.After(time.Minute)
 		for _, name := range []string{"a@sim", "b@sim", "e@sim"} {
 			expectHeading(t, sim.Node(name), "The cluster is healthy")

@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 )
 
@@ -43,7 +42,7 @@ can be interrupted and repeated. For a node that is not running, use "banyan db 
 }
 
 func decommission(ctx context.Context, node banyan.Atom, dry bool, report func(done string)) error {
-	member, database := cluster.At(node), db.At(node)
+	member, database := clusterHooks.At(node), db.At(node)
 	if _, err := member.Info(ctx); errors.Is(err, banyan.ErrNoConnection) {
 		return fmt.Errorf(`%w; for a node that is not running, use "banyan db remove"`, err)
 	} else if err != nil {

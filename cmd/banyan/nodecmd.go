@@ -15,9 +15,12 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/protocol"
 )
+
+var clusterHooks = friend.Of[cluster.Cluster]()
 
 // answerTime is how long a node may take to answer, as a default; drainTime to drain.
 const (
@@ -52,7 +55,7 @@ func lsCommand() *cobra.Command {
 		Example: "  banyan node ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
-				members, err := cluster.At(node).Members(ctx)
+				members, err := clusterHooks.At(node).Members(ctx)
 				if err != nil {
 					return explain(node, err)
 				}
@@ -89,7 +92,7 @@ func infoCommand() *cobra.Command {
 		Use: "info [NODE]", Short: "Show details of a node", Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.ask(c.Context(), &f, args, func(ctx context.Context, node banyan.Atom) error {
-				i, err := cluster.At(node).Info(ctx)
+				i, err := clusterHooks.At(node).Info(ctx)
 				if err != nil {
 					return explain(node, err)
 				}
@@ -135,7 +138,8 @@ func drainCommand() *cobra.Command {
 processes leave their groups. The node stays in the cluster until it is stopped, and "banyan node
 undrain" returns it to service. With --leave, it leaves the cluster after draining.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.change(c, args[0], dry, "would drain", "drained", func(ctx context.Context, r cluster.Remote) error {
+			return k.change(c, args[0], dry, "would drain", "drained", func(ctx context.Context, node banyan.Atom) error {
+				r := clusterHooks.At(node)
 				if leave {
 					return r.Drain(ctx)
 				}
@@ -154,7 +158,9 @@ func undrainCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "undrain NODE", Short: "Return a drained node to service", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.change(c, args[0], false, "", "in service", func(ctx context.Context, r cluster.Remote) error { return r.Undrain(ctx) })
+			return k.change(c, args[0], false, "", "in service", func(ctx context.Context, node banyan.Atom) error {
+				return clusterHooks.At(node).Undrain(ctx)
+			})
 		},
 	}
 	k.flags(c, answerTime)
@@ -162,18 +168,18 @@ func undrainCommand() *cobra.Command {
 }
 
 // change does something to a node and says so.
-func (k *connection) change(c *cobra.Command, name string, dry bool, would, did string, do func(context.Context, cluster.Remote) error) error {
+func (k *connection) change(c *cobra.Command, name string, dry bool, would, did string, do func(context.Context, banyan.Atom) error) error {
 	node, err := fullName(name)
 	if err != nil {
 		return err
 	}
 	return k.with(c.Context(), func(ctx context.Context) error {
-		r, said := cluster.At(node), did
+		said := did
 		if dry {
 			said = would
-			_, err = r.Info(ctx)
+			_, err = clusterHooks.At(node).Info(ctx)
 		} else {
-			err = blameServer(ctx, node, do(ctx, r))
+			err = blameServer(ctx, node, do(ctx, node))
 		}
 		if err != nil {
 			return explain(node, err)
@@ -206,7 +212,7 @@ down until it is restarted.`,
 					said = "would forget"
 					err = mayForget(ctx, node, gone)
 				} else {
-					err = cluster.At(node).Forget(ctx, gone)
+					err = clusterHooks.At(node).Forget(ctx, gone)
 				}
 				if err != nil {
 					return explain(node, err)
@@ -223,7 +229,7 @@ down until it is restarted.`,
 
 // witnessOf returns the node that is to forget a member: via, unless it has restarted since and others know more.
 func witnessOf(ctx context.Context, via, gone banyan.Atom) banyan.Atom {
-	members, err := cluster.At(via).Members(ctx)
+	members, err := clusterHooks.At(via).Members(ctx)
 	if err != nil || slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == gone }) {
 		return via
 	}
@@ -242,7 +248,7 @@ func witnessOf(ctx context.Context, via, gone banyan.Atom) banyan.Atom {
 
 // mayForget says what Forget would.
 func mayForget(ctx context.Context, via, gone banyan.Atom) error {
-	members, err := cluster.At(via).Members(ctx)
+	members, err := clusterHooks.At(via).Members(ctx)
 	if err != nil {
 		return err
 	}

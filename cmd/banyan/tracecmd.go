@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
@@ -82,10 +82,7 @@ func (t *tracer) run(ctx context.Context, first banyan.Atom) error {
 			nodes = liveMembers(ctx, nodes)
 		}
 		if round > 0 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(tracePollEvery):
-			}
+			backoff.Sleep(ctx, tracePollEvery)
 		}
 		t.Stop = ctx.Err() != nil || time.Now().After(end)
 		if err := t.poll(context.WithoutCancel(ctx), nodes); err != nil {
@@ -102,7 +99,7 @@ func (t *tracer) run(ctx context.Context, first banyan.Atom) error {
 func liveMembers(ctx context.Context, known []banyan.Atom) (nodes []banyan.Atom) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	members, _ := cluster.At(reached(ctx, known)).Members(ctx)
+	members, _ := clusterHooks.At(reached(ctx, known)).Members(ctx)
 	for _, m := range members {
 		if !m.State.Over() {
 			nodes = append(nodes, m.Name)

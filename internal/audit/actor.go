@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/clip"
 )
 
 // Claim is what a caller says about its user.
@@ -40,7 +41,7 @@ func (c Claim) Encode() carry.Set {
 	if c == (Claim{}) {
 		return ""
 	}
-	text := claimPrefix + url.QueryEscape(clip(c.User)) + "&_address=" + url.QueryEscape(clip(c.Address))
+	text := claimPrefix + url.QueryEscape(clip.Text(c.User, maxText)) + "&_address=" + url.QueryEscape(clip.Text(c.Address, maxText))
 	if c.Login {
 		text += "&_login=1"
 	}

@@ -5,9 +5,10 @@ package audit
 import (
 	"context"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/clip"
 )
 
 const (
@@ -59,16 +60,9 @@ type repetition struct {
 // NewTrail returns an empty trail.
 func NewTrail(log *slog.Logger) *Trail { return &Trail{log: log, ready: make(chan struct{}, 1)} }
 
-func clip(s string) string {
-	if len(s) > maxText {
-		s = s[:maxText] + "..."
-	}
-	return strings.ToValidUTF8(s, "\uFFFD")
-}
-
 func (t *Trail) add(now time.Time, by Actor, a Action, result, failure string) Receipt {
-	by.User, by.Claimed = clip(by.User), clip(by.Claimed)
-	e, object := Event{by, a.Name, clip(a.Detail), result, clip(failure)}, clip(a.Object)
+	by.User, by.Claimed = clip.Text(by.User, maxText), clip.Text(by.Claimed, maxText)
+	e, object := Event{by, a.Name, clip.Text(a.Detail, maxText), result, clip.Text(failure, maxText)}, clip.Text(a.Object, maxText)
 	t.mu.Lock()
 	if a.Polled && t.repeats(repetition{by, a.Name, object + " " + e.Detail, result}, now, pollingTime) {
 		t.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
@@ -282,10 +283,7 @@ func (g *Guard) ask(ctx context.Context, name banyan.Atom, p *peer) {
 	g.work.Go(func() {
 		r, err := ask(ctx, name, q)
 		if err != nil {
-			select {
-			case <-ctx.Done():
-			case <-time.After(retryAfter):
-			}
+			backoff.Sleep(ctx, retryAfter)
 		}
 		defer g.Wake()
 		g.mu.Lock()

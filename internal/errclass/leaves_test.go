@@ -18,6 +18,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 var (
@@ -45,7 +46,7 @@ func TestLeavesMatchAsTheyDoLocally(t *testing.T) {
 	targets := []error{errFunds, errFirst, errSecond, ownEOF, ownCanceled, io.EOF, context.Canceled, fs.ErrNotExist,
 		errors.ErrUnsupported, bufio.ErrTooLong, banyan.ErrLinkFull, banyan.ErrNotDelivered, banyan.ErrKill}
 	sent := []error{errFunds, fmt.Errorf("pay: %w", errFunds), fmt.Errorf("pay: %v", errFunds), ownEOF, ownCanceled,
-		io.EOF, context.Canceled, &fs.PathError{Err: syscall.ENOENT}, banyan.Nested(&banyan.OpError{Err: errFunds}),
+		io.EOF, context.Canceled, &fs.PathError{Err: syscall.ENOENT}, friend.Of[banyan.Node]().Nested(&banyan.OpError{Err: errFunds}),
 		errors.Join(errSecond, errFunds, errFirst, ownEOF), fmt.Errorf("scan: %w", bufio.ErrTooLong)}
 	for _, target := range targets {
 		if !slices.Contains([]error{errFunds, io.EOF, context.Canceled, ownEOF, ownCanceled, bufio.ErrTooLong}, target) {

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -23,7 +23,7 @@ type Handlers struct{ atomic.Int64 }
 // Await returns when no handler is running, or ctx is done.
 func (h *Handlers) Await(ctx context.Context) {
 	for h.Load() > 0 && ctx.Err() == nil {
-		pace.Sleep(ctx, handlerPoll)
+		backoff.Sleep(ctx, handlerPoll)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // ErrDraining is the cause of a stream that its node has closed.
@@ -100,6 +100,6 @@ func (all *Streams) Drain(ctx context.Context) {
 	wait := time.Until(all.closedBy)
 	all.mu.Unlock()
 	if wait > 0 {
-		pace.Sleep(ctx, wait)
+		backoff.Sleep(ctx, wait)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 const maxSize = 16 << 20 // a larger cast is handled by the old process
@@ -15,12 +16,12 @@ func (c Cast) Size() int { return len(c.Name) + len(c.Data) + len(c.Exact) + len
 
 // OfState reports whether a cast belongs to the state or the goroutines of the process that leaves it: it comes from
 // a timer, or from its own node by its Ref. A successor with a new state must not get it.
-func OfState(l banyan.Leftover) bool {
+func OfState(l turn.Leftover) bool {
 	return hooks.FromTimer(l) || hooks.IsOwn(l) || hooks.IsDirect(l)
 }
 
 // Pack encodes as many casts as it can.
-func Pack(leftovers []banyan.Leftover) (casts []Cast, failure error) {
+func Pack(leftovers []turn.Leftover) (casts []Cast, failure error) {
 	for _, l := range leftovers {
 		c, err := Encode(l)
 		if err == nil && c.Size() > maxSize {
@@ -36,7 +37,7 @@ func Pack(leftovers []banyan.Leftover) (casts []Cast, failure error) {
 }
 
 // Unpack decodes as many casts as it can, for the server self.
-func Unpack(self *banyan.Self, casts []Cast) (leftovers []banyan.Leftover, failure error) {
+func Unpack(self *banyan.Self, casts []Cast) (leftovers []turn.Leftover, failure error) {
 	for _, c := range casts {
 		l, err := c.Decode(self.Node(), For(self))
 		if err != nil {

@@ -57,7 +57,7 @@ func Test32BitTargetsFailWithOneMessage(t *testing.T) {
 		if len(errs) != 1 || !strings.Contains(errs[0].Error(), "requires_a_64_bit") {
 			t.Errorf("%s: want only the error of internal/term/require64bit.go, got:\n%v", system, errors.Join(errs...))
 		}
-		for _, name := range []string{"backup", "cluster/discover", "dist/epmd"} {
+		for _, name := range []string{"backup", "cluster/discover", "internal/epmd"} {
 			if !slices.Contains(built, "github.com/banyan-go/banyan/"+name) {
 				t.Errorf("%s: package %s no longer builds", system, name)
 			}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -86,7 +87,7 @@ func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 	if len(i.Names) > 0 {
 		who = string(i.Names[0])
 	}
-	text := fmt.Sprintf("%s of %s (%s %s) by %s", q.Do, who, i.Kind, q.PID, clip(q.By, 100))
+	text := fmt.Sprintf("%s of %s (%s %s) by %s", q.Do, who, i.Kind, q.PID, clip.Prefix(q.By, 100))
 	s.note(sysmon.Event{On: who, PID: q.PID, Text: text}, err)
 	return "ok", err
 }
@@ -156,7 +157,7 @@ func (q nodeActQuery) here(ctx context.Context, s *inspector) (banyan.Atom, erro
 	if c == nil {
 		return "", fmt.Errorf("%s is not a cluster member", name)
 	}
-	text := fmt.Sprintf("%s of %s by %s", q.Do, name, clip(q.By, 100))
+	text := fmt.Sprintf("%s of %s by %s", q.Do, name, clip.Prefix(q.By, 100))
 	switch q.Do {
 	case Drain:
 		said(text, nil)
@@ -206,6 +207,6 @@ func (q noteQuery) Call(s *inspector, self *banyan.Self) (banyan.Atom, error) {
 }
 
 func (q noteQuery) here(_ context.Context, s *inspector) (banyan.Atom, error) {
-	s.note(sysmon.Event{On: clip(q.On, 200), Text: clip(q.Text, 500)}, nil)
+	s.note(sysmon.Event{On: clip.Prefix(q.On, 200), Text: clip.Prefix(q.Text, 500)}, nil)
 	return "ok", nil
 }

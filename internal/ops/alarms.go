@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -62,8 +63,8 @@ func alarmsOf(m *sysmon.Monitor) []sysmon.Alarm {
 	list := m.Alarms()
 	for i := range list {
 		a := &list[i]
-		a.On, a.Evidence = clip(a.On, maxName), clip(a.Evidence, maxStack)
-		a.Text, a.Advice = clip(a.Text, maxSentence), clip(a.Advice, maxSentence)
+		a.On, a.Evidence = clip.Prefix(a.On, maxName), clip.Prefix(a.Evidence, maxStack)
+		a.Text, a.Advice = clip.Prefix(a.Text, maxSentence), clip.Prefix(a.Advice, maxSentence)
 	}
 	return list
 }

@@ -2,14 +2,17 @@
 
 package ops
 
-import "github.com/banyan-go/banyan/internal/audit"
+import (
+	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/clip"
+)
 
 func (q actQuery) Audit() audit.Action {
-	return audit.Action{Name: "proc " + clip(string(q.Do), 20), Object: q.PID.String(), Detail: "by " + q.By}
+	return audit.Action{Name: "proc " + clip.Prefix(string(q.Do), 20), Object: q.PID.String(), Detail: "by " + q.By}
 }
 
 func (q nodeActQuery) Audit() audit.Action {
-	return audit.Action{Name: "node " + clip(string(q.Do), 20), Object: string(q.Node), Detail: "requested by " + q.By}
+	return audit.Action{Name: "node " + clip.Prefix(string(q.Do), 20), Object: string(q.Node), Detail: "requested by " + q.By}
 }
 
 func (q processQuery) Audit() audit.Action {

@@ -12,9 +12,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // DatabaseBackend is the state of the process DatabaseFeature. Each method serves the call that the process is
@@ -84,7 +84,7 @@ func (d DB) SettledReplicas(ctx context.Context) (Database, error) {
 		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(replicas.Groups, leaderless) {
 			return replicas, err
 		}
-		if !pace.Sleep(ctx, leaderPoll) {
+		if !backoff.Sleep(ctx, leaderPoll) {
 			return replicas, nil
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -63,7 +64,7 @@ func (q eventsQuery) here(_ context.Context, s *inspector) (e Events, err error)
 	e.Alarms, e.Rows = alarmsOf(m), m.Recent(q.Most)
 	for i := range e.Rows {
 		r := &e.Rows[i]
-		r.On, r.Text, r.Evidence = clip(r.On, maxName), clip(r.Text, maxSentence), clip(r.Evidence, maxStack)
+		r.On, r.Text, r.Evidence = clip.Prefix(r.On, maxName), clip.Prefix(r.Text, maxSentence), clip.Prefix(r.Evidence, maxStack)
 	}
 	slices.Reverse(e.Rows)
 	return e, nil

@@ -11,7 +11,10 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/global"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/pg"
 )
 
@@ -62,11 +65,11 @@ func (q groupsQuery) Call(s *inspector, self *banyan.Self) (Groups, error) {
 
 func (q groupsQuery) here(ctx context.Context, s *inspector) (g Groups, err error) {
 	var scopes []pg.Scope
-	s.node.BriefSamples(func(x *banyan.Sample) bool {
+	friend.Of[banyan.Node]().BriefSamples(s.node, func(x *procinfo.Sample) bool {
 		if x.Kind != "*pg.server" {
 			return true
 		}
-		s.node.Complete(x)
+		friend.Of[banyan.Node]().CompleteSample(s.node, x)
 		if x.Name != "" {
 			scopes = append(scopes, pg.Scope(x.Name))
 		}
@@ -113,7 +116,7 @@ type termName struct {
 func firstNames(terms []any, most int) []termName {
 	list := make([]termName, len(terms))
 	for i, term := range terms {
-		list[i] = termName{term, clip(nameText(term), 200)}
+		list[i] = termName{term, clip.Prefix(nameText(term), 200)}
 	}
 	coldsort.Sort(list, func(a, b termName) int { return cmp.Compare(a.text, b.text) })
 	return list[:min(len(list), most)]

@@ -9,6 +9,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/measure"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -17,7 +19,7 @@ type History struct {
 	Node banyan.Atom
 	// Silent is the reason why the history is unavailable, or empty.
 	Silent string
-	sysmon.History
+	measure.History
 }
 
 // Histories is the result of [View.Histories], sorted by node.
@@ -32,7 +34,7 @@ const (
 )
 
 // Histories returns the metrics of a node, or of all nodes if node is "", for the last window, divided into the given
-// number of steps (1 to 200). See [sysmon.Monitor.History].
+// number of steps (1 to 200).
 func (v View) Histories(ctx context.Context, node banyan.Atom, window time.Duration, steps int) (Histories, error) {
 	return put[Histories](ctx, v, historyQuery{node, window, min(max(steps, 1), maxHistorySteps)})
 }
@@ -59,7 +61,7 @@ func (q historyQuery) Call(s *inspector, self *banyan.Self) (Histories, error) {
 			all.Nodes = append(all.Nodes, p.value.Nodes...)
 		}
 		if n := len(all.Nodes) - maxHistories; n > 0 {
-			coldsort.Stable(all.Nodes, func(a, b History) int { return cmp.Compare(b.sum(sysmon.Busy), a.sum(sysmon.Busy)) })
+			coldsort.Stable(all.Nodes, func(a, b History) int { return cmp.Compare(b.sum(measure.Busy), a.sum(measure.Busy)) })
 			all.Nodes, all.LeftOut = all.Nodes[:maxHistories], n
 		}
 		coldsort.Sort(all.Nodes, func(a, b History) int { return cmp.Compare(a.Node, b.Node) })
@@ -67,7 +69,7 @@ func (q historyQuery) Call(s *inspector, self *banyan.Self) (Histories, error) {
 	})
 }
 
-func (h History) sum(m sysmon.Measure) (sum float64) {
+func (h History) sum(m measure.Measure) (sum float64) {
 	for _, v := range h.Of(m) {
 		sum += max(v, 0)
 	}
@@ -75,7 +77,7 @@ func (h History) sum(m sysmon.Measure) (sum float64) {
 }
 
 // Of returns the values of a measure, or nil if the node does not record it.
-func (h History) Of(m sysmon.Measure) []float64 {
+func (h History) Of(m measure.Measure) []float64 {
 	for _, s := range h.Series {
 		if s.Measure == m {
 			return s.Values
@@ -87,7 +89,7 @@ func (h History) Of(m sysmon.Measure) []float64 {
 func (q historyQuery) here(_ context.Context, s *inspector) (h Histories, err error) {
 	x := History{Node: s.node.Name(), Silent: "no history: the node does not run package sysmon"}
 	if m := sysmon.Of(s.node); m != nil {
-		x.Silent, x.History = "", m.History(q.Window, min(max(q.Steps, 1), maxHistorySteps))
+		x.Silent, x.History = "", friend.Of[sysmon.Monitor]().History(m, q.Window, min(max(q.Steps, 1), maxHistorySteps))
 	}
 	return Histories{Nodes: []History{x}}, nil
 }

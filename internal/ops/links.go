@@ -10,7 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/sysmon"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // Link describes a node's connection to another node.
@@ -100,7 +100,7 @@ func (t *traffic) links(ctx context.Context, n *banyan.Node) []Link {
 	var list []Link
 	now := time.Now()
 	for _, l := range linksOf(n) {
-		if len(list) < MaxLinks && !sysmon.Guest(l.Node) {
+		if len(list) < MaxLinks && !protocol.IsGuest(l.Node) {
 			x := Link{To: l.Node, Via: l.Via, RoundTrip: -1, Began: l.Began, Silent: l.Silent, BytesIn: int64(l.BytesIn), BytesOut: int64(l.BytesOut), Queued: l.Queued}
 			t.recent(&x, now)
 			list = append(list, x)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -80,7 +81,7 @@ func (q logsQuery) Call(s *inspector, self *banyan.Self) (Logs, error) {
 }
 
 func (q logsQuery) here(_ context.Context, s *inspector) (l Logs, err error) {
-	for _, r := range sysmon.Records(slog.Level(q.From), q.Most) {
+	for _, r := range friend.Of[sysmon.Monitor]().Records(slog.Level(q.From), q.Most) {
 		l.Rows = append(l.Rows, LogRecord{r.At, s.node.Name(), r.Level.String(), r.Text})
 	}
 	l.Rows = slices.DeleteFunc(l.Rows, q.excludes)

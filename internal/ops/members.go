@@ -8,7 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/sysmon"
+	"github.com/banyan-go/banyan/internal/protocol"
 )
 
 // ClusterProcess is the name that package cluster registers while the node takes part.
@@ -80,7 +80,7 @@ func (s *inspector) others(ctx context.Context) []banyan.Atom {
 		}
 	}
 	if len(list) == 1 {
-		list = append(list, slices.DeleteFunc(slices.Clone(s.node.BanyanNodes()), sysmon.Guest)...)
+		list = append(list, slices.DeleteFunc(slices.Clone(s.node.BanyanNodes()), protocol.IsGuest)...)
 	}
 	list = append(list, expected...)
 	slices.Sort(list)

@@ -317,7 +317,7 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 		}
 	})
 	v.Queues, v.Busiest, v.Restarted = queues.sorted(), busiest.sorted(), restarted.sorted()
-	st, t := n.Stats(), n.Past()
+	st, t := n.Stats(), friend.Of[banyan.Node]().Past(n)
 	t.Started = t.Crashed + t.Killed + t.Ended + uint64(st.Processes)
 	v.Began = programBegan
 	v.OSPID = os.Getpid()

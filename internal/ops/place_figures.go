@@ -38,7 +38,7 @@ type EntityFigures struct {
 	Hot []HotEntity `shown:"-"`
 }
 
-// HotEntity describes the load of a busy entity. See place.Placer.Entities.
+// HotEntity describes the load of a busy entity.
 type HotEntity struct {
 	// Key is the entity's key.
 	Key string
@@ -106,7 +106,7 @@ func (r EntityReport) Kinds(hottest int) (kinds []KindFigures) {
 	return kinds
 }
 
-// Entities returns the statistics of each kind on the node, as place.Placer.Entities does there.
+// Entities returns the statistics of each kind on the node.
 func (p Place) Entities(ctx context.Context, hottest int) ([]EntityFigures, error) {
 	report, err := askPlace[EntityReport](ctx, p, figuresQuery{Hottest: hottest})
 	return report.List, err

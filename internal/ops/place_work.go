@@ -25,7 +25,7 @@ const AllWork = "*"
 // MaxWork bounds a WorkList.
 const MaxWork = 1000
 
-// OutboxStats holds one node's statistics of posts, jobs and reminders. See place.Placer.Outbox.
+// OutboxStats holds one node's statistics of posts, jobs and reminders.
 type OutboxStats struct {
 	// Posts and Jobs count the unfinished posts and jobs that are due or waiting in the shards that the node
 	// holds, whether in memory or on disk. Posts also includes up to 1,000 waiting reminders.

@@ -10,7 +10,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // Pool describes a worker pool of package route.
@@ -74,7 +76,7 @@ func (q poolsQuery) here(ctx context.Context, s *inspector) (all Pools, err erro
 		return all, nil
 	}
 	var keepers []banyan.PID
-	s.node.BriefSamples(func(x *banyan.Sample) bool {
+	friend.Of[banyan.Node]().BriefSamples(s.node, func(x *procinfo.Sample) bool {
 		if x.Kind == "*route.PoolServer" {
 			keepers = append(keepers, x.PID)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -94,7 +95,7 @@ func checkNode(ctx context.Context, node *banyan.Node) Readiness {
 	merged.Reasons = nil
 	for _, r := range results {
 		for _, reason := range r.Reasons {
-			reason = clip(reason, maxSentence)
+			reason = clip.Prefix(reason, maxSentence)
 			if !slices.Contains(merged.Reasons, reason) {
 				merged.Reasons = append(merged.Reasons, reason)
 			}

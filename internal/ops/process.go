@@ -12,8 +12,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -26,9 +28,9 @@ type Detail struct {
 	Owed        int  // deferred calls that it has not answered yet
 	Active      time.Time
 	Links       []banyan.PID
-	Watches     []banyan.Watch // the processes that it monitors
+	Watches     []procinfo.Watch // the processes that it monitors
 	WatchedBy   []banyan.PID
-	Timers      []banyan.TimerInfo
+	Timers      []procinfo.TimerInfo
 	// Known holds the names of its parent and of the linked, monitored and monitoring processes, if they are on the
 	// same node.
 	Known []Known
@@ -45,7 +47,7 @@ type Detail struct {
 	// NoStack is the reason why [WithCheapStack] captured no stack.
 	NoStack string
 	// Crashes lists up to five recent crashes of the same supervised child or registered name, newest first.
-	Crashes []banyan.Crash
+	Crashes []procinfo.Crash
 	// Alarms lists the active alarms about the process.
 	Alarms []sysmon.Alarm
 }
@@ -166,16 +168,16 @@ func (q processQuery) here(ctx context.Context, s *inspector) (Detail, error) {
 	if q.Name == "" || !errors.Is(err, ErrNoProcess) {
 		return d, err
 	}
-	crashes := slices.DeleteFunc(s.node.Crashes(), func(c banyan.Crash) bool { return !isCalled(q.Name, c.Name, c.Label) })
-	var last banyan.Crash // of q.PID, or else the latest; zero if there is none
-	if i := slices.IndexFunc(crashes, func(c banyan.Crash) bool { return c.PID == q.PID }); i >= 0 {
+	crashes := slices.DeleteFunc(friend.Of[banyan.Node]().Crashes(s.node), func(c procinfo.Crash) bool { return !isCalled(q.Name, c.Name, c.Label) })
+	var last procinfo.Crash // of q.PID, or else the latest; zero if there is none
+	if i := slices.IndexFunc(crashes, func(c procinfo.Crash) bool { return c.PID == q.PID }); i >= 0 {
 		last = crashes[i]
 	} else if len(crashes) > 0 {
 		last = crashes[len(crashes)-1]
 	}
-	crashes = slices.DeleteFunc(crashes, func(c banyan.Crash) bool { return c.Kind != last.Kind })
+	crashes = slices.DeleteFunc(crashes, func(c procinfo.Crash) bool { return c.Kind != last.Kind })
 	var named []banyan.PID
-	s.node.Samples(func(x *banyan.Sample) bool {
+	friend.Of[banyan.Node]().Samples(s.node, func(x *procinfo.Sample) bool {
 		if isCalled(q.Name, x.Name, "") || isCalled(q.Name, "", x.Label) && mayReplace(x, last) {
 			named = append(named, x.PID)
 		}
@@ -201,7 +203,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (Detail, error) {
 
 // mayReplace reports whether a child can be the restart of one with its label, whose crash may be zero. The children of
 // different supervisors and rosters may have the same label.
-func mayReplace(child *banyan.Sample, crash banyan.Crash) bool {
+func mayReplace(child *procinfo.Sample, crash procinfo.Crash) bool {
 	if crash.PID.IsZero() {
 		return child.Restarts > 0
 	}
@@ -211,11 +213,11 @@ func mayReplace(child *banyan.Sample, crash banyan.Crash) bool {
 
 // isCalled reports whether a process with a registered name and a label is shown under name.
 func isCalled(name string, registered banyan.Atom, label string) bool {
-	return clip(string(registered), maxName) == name || clip(label, maxName) == name
+	return clip.Prefix(string(registered), maxName) == name || clip.Prefix(label, maxName) == name
 }
 
-func sendableCrash(c banyan.Crash) banyan.Crash {
-	c.Name, c.Label = sendable(c.Name), clip(c.Label, maxName)
+func sendableCrash(c procinfo.Crash) procinfo.Crash {
+	c.Name, c.Label = sendable(c.Name), clip.Prefix(c.Label, maxName)
 	return c
 }
 
@@ -240,7 +242,7 @@ func (q processQuery) describe(ctx context.Context, s *inspector) (d Detail, err
 	for _, name := range bounded(&d, i.Names) {
 		d.Names = append(d.Names, sendable(name))
 	}
-	rel, _ := s.node.Detail(q.PID)
+	rel, _ := friend.Of[banyan.Node]().Detail(s.node, q.PID)
 	d.GroupLeader = rel.GroupLeader
 	d.Links, d.Watches, d.WatchedBy = bounded(&d, i.Links), bounded(&d, rel.Watches), bounded(&d, rel.WatchedBy)
 	for k, w := range d.Watches {
@@ -248,14 +250,14 @@ func (q processQuery) describe(ctx context.Context, s *inspector) (d Detail, err
 	}
 	d.Known = known(s.node, d)
 	d.Timers = rel.Timers
-	coldsort.Sort(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
+	coldsort.Sort(d.Timers, func(a, b procinfo.TimerInfo) int { return cmp.Compare(a.In, b.In) })
 	d.Mailbox = s.node.Mailbox(q.PID, maxMailbox)
 	switch n := runtime.NumGoroutine(); {
 	case d.Status == "idle" || q.Aspects&(WithStack|WithCheapStack) == 0:
 	case q.Aspects&WithStack == 0 && n > fewGoroutines:
 		d.NoStack = fmt.Sprintf("capturing the stack pauses the node while Go dumps all %d goroutines", n)
 	default:
-		d.Stack = clip(s.node.Stack(q.PID), maxStack)
+		d.Stack = clip.Prefix(s.node.Stack(q.PID), maxStack)
 	}
 	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
 		d.NoState = "the process is busy, and earlier state requests are still pending"
@@ -263,9 +265,9 @@ func (q processQuery) describe(ctx context.Context, s *inspector) (d Detail, err
 		d.State, d.NoState = s.state(ctx, q.PID)
 	} else if shown := friend.Of[banyan.Node]().ShownState(s.node, q.PID); shown != nil {
 		// It stays empty if a String method does not return.
-		d.State, _ = inTime(ctx, &s.overdue, q.PID, Patience, func() (string, error) { return clip(shown(), maxName), nil })
+		d.State, _ = inTime(ctx, &s.overdue, q.PID, Patience, func() (string, error) { return clip.Prefix(shown(), maxName), nil })
 	}
-	for _, c := range slices.Backward(s.node.Crashes()) {
+	for _, c := range slices.Backward(friend.Of[banyan.Node]().Crashes(s.node)) {
 		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < maxCrashes {
 			d.Crashes = append(d.Crashes, sendableCrash(c))
 		}
@@ -284,7 +286,7 @@ func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing st
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return "", "the process is busy, and did not respond within 0.2 s"
 	case err != nil:
-		return "", clip(why(err), maxSentence)
+		return "", clip.Prefix(why(err), maxSentence)
 	}
 	text, err = inTime(ctx, &s.overdue, pid, Patience, func() (string, error) { return Text(state), nil })
 	if err != nil {
@@ -311,7 +313,7 @@ func known(n *banyan.Node, d Detail) (list []Known) {
 		if len(x.Names) > 0 {
 			name = string(x.Names[0])
 		}
-		list = append(list, Known{pid, clip(name, 200)})
+		list = append(list, Known{pid, clip.Prefix(name, 200)})
 	}
 	return list
 }

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Order is a sort order for [View.Processes].
@@ -175,9 +177,9 @@ func statusOf(s *row) string {
 
 func processOf(r *row) Process {
 	if r.brief {
-		r.node.Complete(r.Sample)
+		friend.Of[banyan.Node]().CompleteSample(r.node, r.Sample)
 	}
-	name := clip(cmp.Or(string(r.Name), r.Label), maxName)
+	name := clip.Prefix(cmp.Or(string(r.Name), r.Label), maxName)
 	return Process{PID: r.PID, Name: name, Kind: r.Kind, Status: statusOf(r), Parent: r.Parent, Queue: r.Queue, Bytes: r.Bytes, Grown: r.grown,
 		In: r.in, Out: r.out, Turns: r.turns, Received: int64(r.Sample.In), Handled: int64(r.Sample.Turns), Restarts: int64(r.Restarts), Started: r.Started, System: r.Runtime}
 }

@@ -8,12 +8,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/procinfo"
 )
 
 // row is a process as a survey sees it. Rates are negative if there are none yet.
 type row struct {
-	*banyan.Sample
+	*procinfo.Sample
 	node           *banyan.Node
 	brief          bool    // see banyan.Node.BriefSamples
 	stuck          bool    // by the word of the node's monitor
@@ -76,7 +78,7 @@ func (m mode) when(yes bool) mode {
 // survey calls f for each process of the node.
 func (r *rates) survey(ctx context.Context, n *banyan.Node, how mode, f func(*row)) {
 	if how&wait != 0 {
-		pace.Sleep(ctx, r.prepare(n))
+		backoff.Sleep(ctx, r.prepare(n))
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +125,7 @@ func surveyOver(ctx context.Context, n *banyan.Node, window time.Duration, f fun
 			restarts[child{r.Parent, r.Label}] = r.Restarts
 		}
 	})
-	pace.Sleep(ctx, window)
+	backoff.Sleep(ctx, window)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -145,12 +147,12 @@ func (from snapshot) compare(n *banyan.Node, how mode, next *snapshot, f func(*r
 	if next != nil && next.list == nil {
 		next.list = make([]counters, n.Stats().Processes*9/8)
 	}
-	stuck, samples := stuckOn(n), n.BriefSamples
+	stuck, samples := stuckOn(n), friend.Of[banyan.Node]().BriefSamples
 	if how&complete != 0 {
-		samples = n.Samples
+		samples = friend.Of[banyan.Node]().Samples
 	}
 	x := row{node: n, brief: how&complete == 0, in: -1, out: -1, turns: -1}
-	samples(func(s *banyan.Sample) bool {
+	samples(n, func(s *procinfo.Sample) bool {
 		x.Sample, x.stuck = s, s.Running && stuck[s.PID]
 		i := int(s.PID.ID)
 		if known {

@@ -4,7 +4,9 @@ package ops
 
 import (
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/measure"
 	"github.com/banyan-go/banyan/internal/observerlink"
+	"github.com/banyan-go/banyan/internal/procinfo"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -46,8 +48,8 @@ func init() {
 	banyan.RegisterType[observerlink.Link]()
 	banyan.RegisterType[Histories]("%introspect.Histories")
 	banyan.RegisterType[History]("%introspect.History")
-	banyan.RegisterType[sysmon.History]()
-	banyan.RegisterType[sysmon.Series]()
+	banyan.RegisterType[measure.History]("%sysmon.History")
+	banyan.RegisterType[measure.Series]("%sysmon.Series")
 	banyan.RegisterType[Profile]("%introspect.Profile")
 	banyan.RegisterType[ProfileRow]("%introspect.ProfileRow")
 	banyan.RegisterType[ProfileFunction]("%introspect.ProfileFunction")
@@ -55,7 +57,7 @@ func init() {
 	banyan.RegisterType[Pool]("%introspect.Pool")
 	banyan.RegisterType[Routers]("%introspect.Routers")
 	banyan.RegisterType[Router]("%introspect.Router")
-	banyan.RegisterType[banyan.TimerInfo]()
+	banyan.RegisterType[procinfo.TimerInfo]("%banyan.TimerInfo")
 	banyan.RegisterType[Logs]("%introspect.Logs")
 	banyan.RegisterType[LogRecord]("%introspect.LogRecord")
 	banyan.RegisterType[Node]("%introspect.Node")
@@ -77,9 +79,9 @@ func init() {
 	banyan.RegisterType[Events]("%introspect.Events")
 	banyan.RegisterType[sysmon.Alarm]()
 	banyan.RegisterType[sysmon.Event]()
-	banyan.RegisterType[banyan.Watch]()
+	banyan.RegisterType[procinfo.Watch]("%banyan.Watch")
 	banyan.RegisterType[banyan.Queued]()
-	banyan.RegisterType[banyan.Crash]()
+	banyan.RegisterType[procinfo.Crash]("%banyan.Crash")
 	banyan.RegisterError("introspect.busy", ErrBusy)
 	banyan.RegisterError("introspect.profiled", ErrProfiled)
 	banyan.RegisterError("introspect.cannot_tell", ErrCannotTell)

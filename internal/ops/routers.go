@@ -7,6 +7,7 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
@@ -88,7 +89,7 @@ func (q routersQuery) here(_ context.Context, s *inspector) (all Routers, err er
 		all.Rows, all.LeftOut = all.Rows[:maxRouters], all.LeftOut+n
 	}
 	for i, r := range all.Rows {
-		all.Rows[i].Name = clip(r.Name, 200)
+		all.Rows[i].Name = clip.Prefix(r.Name, 200)
 	}
 	return all, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/clip"
 )
 
 // RowQuery selects a page of a table of the database, or of an ets table.
@@ -84,7 +85,7 @@ func (c *RowCollector) Add(r Row) {
 		return
 	}
 	r.Cut = r.Cut || len(r.Key) > maxRowBytes || len(r.Value) > maxRowBytes
-	r.Key, r.Value = strings.Clone(clip(r.Key, maxRowBytes)), strings.Clone(clip(r.Value, maxRowBytes))
+	r.Key, r.Value = strings.Clone(clip.Prefix(r.Key, maxRowBytes)), strings.Clone(clip.Prefix(r.Value, maxRowBytes))
 	c.Rows = append(c.Rows, r)
 	c.bytes += len(r.Key) + len(r.Value)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 )
@@ -29,20 +30,9 @@ func Text(state any) string {
 	p.value(state, 0)
 	s := p.b.String()
 	if len(s) > maxText {
-		s = clip(s, maxText) + "\n... truncated"
+		s = clip.Prefix(s, maxText) + "\n... truncated"
 	}
 	return s
-}
-
-// clip cuts a text between two characters.
-func clip(s string, most int) string {
-	if len(s) <= most {
-		return s
-	}
-	for most > 0 && !utf8.RuneStart(s[most]) {
-		most--
-	}
-	return s[:most]
 }
 
 // The bounds of what a program has named or said. Each atom fits into maxName.
@@ -54,7 +44,7 @@ const (
 
 // sendable is a name as an atom can be on the wire. One that cannot would cost the whole answer.
 func sendable(name banyan.Atom) banyan.Atom {
-	letters := []rune(clip(string(name), maxName)) // what is no UTF-8 is replaced
+	letters := []rune(clip.Prefix(string(name), maxName)) // what is no UTF-8 is replaced
 	return banyan.Atom(letters[:min(len(letters), 255)])
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clip"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -238,7 +239,7 @@ func (p *parent) trim(most int) {
 
 func branchOf(r *row) *Branch {
 	p := processOf(r)
-	return &Branch{Name: cmp.Or(clip(r.Label, maxName), p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
+	return &Branch{Name: cmp.Or(clip.Prefix(r.Label, maxName), p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
 }
 
 // describeAll asks the supervisors for their rules. One that is busy, as with a child that does not stop, is
@@ -265,7 +266,7 @@ func (s *inspector) describeAll(ctx context.Context, all map[banyan.PID]*parent,
 // follow puts the children in the supervisor's order, and adds those that do not run.
 func (p *parent) follow() {
 	d := p.said
-	p.self.Name = cmp.Or(p.self.Name, clip(d.Name, maxName))
+	p.self.Name = cmp.Or(p.self.Name, clip.Prefix(d.Name, maxName))
 	p.self.Strategy = d.Strategy.String()
 	p.self.Recent = d.Restarts
 	p.self.Intensity = d.Intensity
@@ -278,10 +279,10 @@ func (p *parent) follow() {
 	list := make([]*Branch, 0, len(p.children))
 	described := make(map[string]bool, len(d.Children))
 	for _, c := range d.Children {
-		described[clip(c.ID, maxName)] = true
+		described[clip.Prefix(c.ID, maxName)] = true
 		b, ok := run[c.PID]
 		if !ok {
-			b = &Branch{Name: clip(c.ID, maxName), PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
+			b = &Branch{Name: clip.Prefix(c.ID, maxName), PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
 			if c.Restarting {
 				b.Status = "restarting"
 			} else if c.Running() { // on another node

@@ -19,18 +19,6 @@ const (
 	MaxSleep     = time.Minute            // bounds the effect of a step of the wall clock
 )
 
-// Sleep reports false if ctx is done first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
-
 // Full reports whether a mailbox, a connection or a node had no capacity, so that a send should be repeated later.
 func Full(err error) bool {
 	return errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrLinkFull) ||
@@ -58,15 +46,15 @@ func Closed(c chan struct{}) bool {
 // News lets any number of callers wait until something has changed.
 type News struct {
 	mu   sync.Mutex
-	next *banyan.Latch // nil: nobody waits
+	next *Latch // nil: nobody waits
 }
 
 // Wait gives a latch that opens at the next Tell. Ask for it before looking: then nothing is missed.
-func (n *News) Wait() *banyan.Latch {
+func (n *News) Wait() *Latch {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.next == nil {
-		n.next = new(banyan.Latch)
+		n.next = new(Latch)
 	}
 	return n.next
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // maxDelay is as long as the runtime's clock allows.
@@ -27,7 +29,7 @@ func (b Backoff) Next(last, uptime time.Duration) time.Duration {
 	if uptime >= b.Longest {
 		return b.First
 	}
-	return min(max(2*last, b.First), b.Longest, maxDelay)
+	return backoff.Next(last, b.First, min(b.Longest, maxDelay))
 }
 
 // Jitter adds up to a fifth at random, so that children that have failed together do not restart together.

@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"math"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -135,7 +137,7 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 		left = p.Period - now.Sub(time.UnixMicro(h.FirstFailed))
 	}
 	longest := min(max(p.Period/100, LastPause), time.Hour)
-	wait := Jitter(min(FirstPause<<min(h.Failures-1, 20), longest), id, h.Failures)
+	wait := Jitter(backoff.Nth(h.Failures-1, FirstPause, longest), id, h.Failures)
 	exhausted := left <= 0 || p.Attempts > 0 && h.Failures >= p.Attempts
 	return Decision{
 		History: h,

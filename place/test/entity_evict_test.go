@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
@@ -137,7 +138,7 @@ func evictUnderLoad(t *testing.T, s *shop, purses *place.Kind[*purse], seed uint
 	pass(15 * time.Second)
 	starts := uint64(0)
 	for _, name := range s.names {
-		starts += s.node(name).Placer.Entities(ctx, 0)[0].Starts
+		starts += friend.Of[place.Placer]().Entities(s.node(name).Placer, ctx, 0)[0].Starts
 	}
 	if n := awake(s, "purse"); n != 0 || starts < keys*rounds/3 {
 		t.Errorf("%d entities are running, after %d starts", n, starts)

@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -47,7 +49,7 @@ func (readNotes) Call(c *cart, _ *banyan.Self) (string, error) { return fmt.Spri
 
 // take lets time pass in a handler, without a worker.
 func take(self *banyan.Self, d time.Duration) {
-	var l banyan.Latch
+	var l pace.Latch
 	time.AfterFunc(d, l.Open)
 	_ = l.Wait(context.WithoutCancel(self)) // the test's time
 }
@@ -150,7 +152,7 @@ func TestTimersWakeEntities(t *testing.T) {
 
 func awake(s *shop, kind string) (n int) {
 	for _, name := range s.names {
-		for _, f := range s.node(name).Placer.Entities(s.ctx(name), 0) {
+		for _, f := range friend.Of[place.Placer]().Entities(s.node(name).Placer, s.ctx(name), 0) {
 			if f.Kind == kind {
 				n += f.Awake
 			}

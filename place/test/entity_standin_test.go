@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -70,7 +71,7 @@ func init() { banyan.RegisterCall[inquire]("%fund_inquire") }
 
 func entityStarts(c *servicetest.Cluster, kind string) (n uint64) {
 	for node := range 3 {
-		for _, k := range c.Service(node).Placer.Entities(c.On(node), 0) {
+		for _, k := range friend.Of[place.Placer]().Entities(c.Service(node).Placer, c.On(node), 0) {
 			if k.Kind == kind {
 				n += k.Starts
 			}

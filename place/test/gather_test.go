@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/gather"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
@@ -96,8 +97,8 @@ func (g *gathering) write() (stop func() (longest time.Duration)) {
 }
 
 func (g *gathering) shards(node int, kind string) int {
-	list := g.Service(node).Placer.Entities(g.On(node), 0)
-	return list[slices.IndexFunc(list, func(f place.EntityFigures) bool { return f.Kind == kind })].Shards
+	list := friend.Of[place.Placer]().Entities(g.Service(node).Placer, g.On(node), 0)
+	return list[slices.IndexFunc(list, func(f ops.EntityFigures) bool { return f.Kind == kind })].Shards
 }
 
 // groupsLedBy counts the groups with entities that a node leads, and all of them.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -135,7 +136,7 @@ func TestIdlePollsKeepIDs(t *testing.T) {
 func outsideTurn(self *banyan.Self, f func(context.Context) error) error {
 	ctx := self.Context()
 	result := make(chan error, 1)
-	var done banyan.Latch
+	var done pace.Latch
 	go func() {
 		result <- f(ctx)
 		done.Open()

@@ -44,7 +44,7 @@ func TestPauseReachesNodeThatMissedIt(t *testing.T) {
 		must(t, place.At(c.Service(0).Node.Name()).PauseJobs(c.On(0), place.AllWork))
 		c.Sim.HealAll()
 		c.Pass(30 * time.Second)
-		if c.Service(2).Placer.Outbox().Paused != place.AllWork {
+		if friend.Of[place.Placer]().Outbox(c.Service(2).Placer).Paused != place.AllWork {
 			t.Error("the node does not know of the pause")
 		}
 	}, funds)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
@@ -323,7 +324,7 @@ func TestWaitingReminderIsListed(t *testing.T) {
 			t.Helper()
 			work, _, err := operatorOf(c, 0).Work(c.On(0), ops.WorkFilter{State: ops.WorkWaiting}, 0)
 			must(t, err)
-			if posts := c.Service(0).Placer.Outbox().Posts; posts != want || len(work) != want || want > 0 && work[0].Named != "ring" {
+			if posts := friend.Of[place.Placer]().Outbox(c.Service(0).Placer).Posts; posts != want || len(work) != want || want > 0 && work[0].Named != "ring" {
 				t.Errorf("got %d posts and the list %+v, want %d", posts, work, want)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -290,7 +291,7 @@ func TestBacklogIsFair(t *testing.T) {
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		due := func() (n int) {
 			for node := range 3 {
-				n += c.Service(node).Placer.Outbox().Jobs
+				n += friend.Of[place.Placer]().Outbox(c.Service(node).Placer).Jobs
 			}
 			return n
 		}
@@ -351,7 +352,7 @@ func TestPostBacklogKeepsOrder(t *testing.T) {
 		c.Pass(time.Second)
 		expectLog(t, c, kind.Of("b"), "neighbor")
 		must(t, c.Update(0, kind))
-		if s := c.Service(0).Placer.Outbox(); s.Posts != 150 {
+		if s := friend.Of[place.Placer]().Outbox(c.Service(0).Placer); s.Posts != 150 {
 			t.Errorf("%+v", s)
 		}
 		stuck.Store(false)

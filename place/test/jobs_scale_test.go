@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -58,7 +59,7 @@ func TestMillionJobs(t *testing.T) {
 		})
 	}
 	work.Wait()
-	grown, due := heap()-before, node.Placer.Outbox().Jobs
+	grown, due := heap()-before, friend.Of[place.Placer]().Outbox(node.Placer).Jobs
 	t.Logf("%d jobs are due after %v; the heap has grown by %d MiB", due, time.Since(began), grown)
 	if due < senders*turns*perTurn*95/100 || grown > 200 {
 		t.Error("too few are counted, or too many are in memory")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
@@ -198,11 +199,11 @@ func TestRetriesAreSpreadAndEnd(t *testing.T) {
 		if seconds := slices.Compact(ran.all()); len(seconds) < 8 {
 			t.Errorf("the tenth attempts fell into the seconds %v", seconds)
 		}
-		if s := c.Service(0).Placer.Outbox(); s.Failing != 51 || s.DeadLetters != 0 {
+		if s := friend.Of[place.Placer]().Outbox(c.Service(0).Placer); s.Failing != 51 || s.DeadLetters != 0 {
 			t.Errorf("%+v", s)
 		}
 		c.Pass(10 * time.Second)
-		if s := c.Service(0).Placer.Outbox(); s.Failing != 1 || s.DeadLetters != 50 {
+		if s := friend.Of[place.Placer]().Outbox(c.Service(0).Placer); s.Failing != 1 || s.DeadLetters != 50 {
 			t.Errorf("%+v", s)
 		}
 	}, kind, job)

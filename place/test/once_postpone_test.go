@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/statem"
@@ -103,7 +104,7 @@ func TestPostponedMessagesTakeEffectOnce(t *testing.T) {
 			c.Pass(30 * time.Second)
 			work.Wait()
 			if n, err := banyan.Call(c.On(0), to, countEntries{}); n != 1 {
-				t.Errorf("%s: %d, %v, %+v", how, n, err, c.Service(0).Placer.Outbox())
+				t.Errorf("%s: %d, %v, %+v", how, n, err, friend.Of[place.Placer]().Outbox(c.Service(0).Placer))
 			}
 		}
 	}, k, funds)

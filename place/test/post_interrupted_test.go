@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -17,7 +18,7 @@ func TestPostThatOutlastsItsContextIsDeliveredAtOnce(t *testing.T) {
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		late := 0
 		for limit := 100 * time.Microsecond; limit < 5*time.Millisecond; limit += 100 * time.Microsecond {
-			var handled banyan.Latch
+			var handled pace.Latch
 			m := newPostedTurn(func(*fund, *banyan.Self) error {
 				handled.Open()
 				return nil

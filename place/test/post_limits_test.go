@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -50,7 +51,7 @@ func TestFullShardDrains(t *testing.T) {
 		}
 		c.Pass(2 * time.Minute)
 		if ran.Load() != 70 {
-			t.Errorf("%d jobs ran, want 70: %+v", ran.Load(), c.Service(0).Placer.Outbox())
+			t.Errorf("%d jobs ran, want 70: %+v", ran.Load(), friend.Of[place.Placer]().Outbox(c.Service(0).Placer))
 		}
 	}, kind, job)
 }
@@ -67,7 +68,7 @@ func TestPostToReceiverThatCannotStart(t *testing.T) {
 		must(t, c.Restart(0))
 		c.Pass(6 * time.Minute)
 		if len(deadLetters(t, c)) != 1 {
-			t.Errorf("no dead letter: %+v", c.Service(0).Placer.Outbox())
+			t.Errorf("no dead letter: %+v", friend.Of[place.Placer]().Outbox(c.Service(0).Placer))
 		}
 	}, kind, reserve)
 }
@@ -111,13 +112,13 @@ func TestFullOutboxMakesPostWait(t *testing.T) {
 			must(t, place.Post(c.On(0), kind.Of("a"), m))
 		}
 		c.Pass(10 * time.Second)
-		if s := c.Service(0).Placer.Outbox(); s.Posts != 1 || s.Failures != 0 {
+		if s := friend.Of[place.Placer]().Outbox(c.Service(0).Placer); s.Posts != 1 || s.Failures != 0 {
 			t.Errorf("want one post that waits, and no failure: %+v", s)
 		}
 		blocked.Store(false)
 		c.Pass(20 * time.Second)
 		if ran.Load() != turns*perTurn {
-			t.Errorf("%d jobs ran, want %d: %+v", ran.Load(), turns*perTurn, c.Service(0).Placer.Outbox())
+			t.Errorf("%d jobs ran, want %d: %+v", ran.Load(), turns*perTurn, friend.Of[place.Placer]().Outbox(c.Service(0).Placer))
 		}
 	}, kind, job)
 }

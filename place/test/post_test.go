@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -235,8 +236,8 @@ func TestFailingPostBecomesDeadLetter(t *testing.T) {
 			c.Pass(10 * time.Second)
 			expectLog(t, c, bob, "good")
 			list, p := deadLetters(t, c), c.Service(0).Placer
-			if len(list) != 2 || p.Outbox().DeadLetters != 2 {
-				t.Fatalf("%v, and %+v", list, p.Outbox())
+			if len(list) != 2 || friend.Of[place.Placer]().Outbox(p).DeadLetters != 2 {
+				t.Fatalf("%v, and %+v", list, friend.Of[place.Placer]().Outbox(p))
 			}
 			if l := list[0]; l.From != "reserve" || l.To != kind.Name()+":bob" || l.Attempts != 3 || !strings.Contains(l.Error, "broken") ||
 				l.JSON != `{"Note":"bad","Cents":1}` {
@@ -274,7 +275,7 @@ func TestFullOutboxPushesBack(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		must(t, errors.Join(add("bob"), hasCents(c, funds.Of("ann"), 2)))
-		if n := c.Service(0).Placer.Outbox().Jobs; n != 12_000 {
+		if n := friend.Of[place.Placer]().Outbox(c.Service(0).Placer).Jobs; n != 12_000 {
 			t.Errorf("%d jobs are waiting", n)
 		}
 	}, funds)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -24,7 +25,7 @@ func fundsStartedBy(start func(*fund, *banyan.Self) error) *place.Kind[*fund] {
 func awakeEntities(c *servicetest.Cluster) (n int) {
 	c.Pass(time.Second)
 	for node := range 3 {
-		n += c.Service(node).Placer.Entities(c.On(node), 0)[0].Awake
+		n += friend.Of[place.Placer]().Entities(c.Service(node).Placer, c.On(node), 0)[0].Awake
 	}
 	return n
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/shardrows"
 	"github.com/banyan-go/banyan/place"
@@ -65,7 +66,7 @@ func TestPostKeepsItsDelayWhenItsSenderMoves(t *testing.T) {
 	var attempts events
 	throttled := newPostedTurn(func(_ *fund, self *banyan.Self) error {
 		attempts.add("attempt")
-		_ = new(banyan.Latch).Wait(banyan.Within(self, 8*time.Second)) // it times out
+		_ = new(pace.Latch).Wait(banyan.Within(self, 8*time.Second)) // it times out
 		return place.NotNow(errRateLimit, time.Hour)
 	})
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {

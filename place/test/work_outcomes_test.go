@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -176,7 +177,7 @@ func (m gateOp) Call(d *gateState, self *banyan.Self) (string, error) {
 	case "set":
 		d.State = m.Arg
 	case "slow":
-		_ = new(banyan.Latch).Wait(banyan.Within(context.WithoutCancel(self), 2*time.Second)) // it times out
+		_ = new(pace.Latch).Wait(banyan.Within(context.WithoutCancel(self), 2*time.Second)) // it times out
 		d.N++
 	case "n":
 		return fmt.Sprint(d.N), nil

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
@@ -25,7 +26,7 @@ import (
 
 func awake(c *servicetest.Cluster, nodes int) (n int) {
 	for node := range nodes {
-		n += c.Service(node).Placer.Entities(c.On(node), 0)[0].Awake
+		n += friend.Of[place.Placer]().Entities(c.Service(node).Placer, c.On(node), 0)[0].Awake
 	}
 	return n
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -205,7 +206,7 @@ func TestRemovedNodeDrainsAndIsNotReady(t *testing.T) {
 			t.Fatal(err)
 		}
 		tr.check()
-		if err := c.Service(3).Ready(context.Background()); err == nil || c.Service(3).Placer.Entities(c.On(3), 0)[0].Shards != 0 {
+		if err := c.Service(3).Ready(context.Background()); err == nil || friend.Of[place.Placer]().Entities(c.Service(3).Placer, c.On(3), 0)[0].Shards != 0 {
 			t.Errorf("the removed node has shards, or is ready: %v", err)
 		}
 	}, accounts)
@@ -278,7 +279,7 @@ func TestReshardUnderLoad(t *testing.T) {
 		c.Pass(5 * time.Second)
 		tr.check()
 		for node := range 3 {
-			if n := c.Service(node).Placer.Entities(c.On(node), 0)[0].Shards; n < 48 || n > 72 {
+			if n := friend.Of[place.Placer]().Entities(c.Service(node).Placer, c.On(node), 0)[0].Shards; n < 48 || n > 72 {
 				t.Errorf("node %d has %d shards, want those of two or three of the eight groups", node, n)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
@@ -26,7 +27,7 @@ func wantShards(t *testing.T, c *servicetest.Cluster, want map[string]int, nodes
 	t.Helper()
 	got := map[string]int{}
 	for _, node := range nodes {
-		for _, kind := range c.Service(node).Placer.Entities(c.On(node), 0) {
+		for _, kind := range friend.Of[place.Placer]().Entities(c.Service(node).Placer, c.On(node), 0) {
 			got[kind.Kind] += kind.Shards
 		}
 	}

@@ -222,7 +222,7 @@ func TestStoredCastsPrecedeReply(t *testing.T) {
 		c.Pass(15 * time.Second)
 		var delivered, waiting int
 		for node := range 3 {
-			stats := c.Service(node).Placer.Outbox()
+			stats := friend.Of[place.Placer]().Outbox(c.Service(node).Placer)
 			delivered += int(stats.Delivered)
 			waiting += stats.Posts
 		}
@@ -303,7 +303,7 @@ func TestFailingCastBecomesDeadLetter(t *testing.T) {
 				mustDictate(t, c, dictate{To: "notebook/bob", Lines: []string{"1", poison, "2"}, Then: "call"})
 				c.Pass(20 * time.Second)
 				wantLines(t, c, "notebook/bob", "1", "call", "2")
-				if runs, dead := blotRuns.Load(), c.Service(0).Placer.Outbox().DeadLetters; runs != 3 || dead != 1 {
+				if runs, dead := blotRuns.Load(), friend.Of[place.Placer]().Outbox(c.Service(0).Placer).DeadLetters; runs != 3 || dead != 1 {
 					t.Errorf("%d runs and %d dead letters, want 3 and 1", runs, dead)
 				}
 			})

@@ -28,6 +28,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -296,9 +298,7 @@ func poll(ctx context.Context, step func() (bool, error)) error {
 		if done, err := step(); done || err != nil {
 			return err
 		}
-		select {
-		case <-time.After(purgePoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, purgePoll) {
 			return ctx.Err()
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -36,9 +38,7 @@ func (h *Host) Truncate(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		select {
-		case <-time.After(truncatePoll):
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, truncatePoll) {
 			return ctx.Err()
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 var (
@@ -42,55 +43,55 @@ func decode(t testing.TB, term any) (Message, error) {
 
 // Every operation of the protocol, in every form.
 func TestDecode(t *testing.T) {
-	sig := func(op banyan.Op, f func(s *banyan.Signal)) banyan.Signal {
-		s := banyan.Signal{Op: op, From: theirs, To: ours}
+	sig := func(op transport.Op, f func(s *transport.Signal)) transport.Signal {
+		s := transport.Signal{Op: op, From: theirs, To: ours}
 		if f != nil {
 			f(&s)
 		}
 		return s
 	}
 	reason := etf.Atom("why")
-	named := func(s *banyan.Signal) { s.To, s.Name = banyan.PID{}, "x" }
-	alias := func(s *banyan.Signal) { s.To, s.Ref = banyan.PID{}, ref }
+	named := func(s *transport.Signal) { s.To, s.Name = banyan.PID{}, "x" }
+	alias := func(s *transport.Signal) { s.To, s.Ref = banyan.PID{}, ref }
 	for _, tc := range []struct {
 		term    etf.Tuple
-		want    banyan.Signal
+		want    transport.Signal
 		payload Payload
 		reason  any
 	}{
-		{etf.Tuple{1, theirs, ours}, sig(banyan.OpLink, nil), NoPayload, nil},
-		{etf.Tuple{2, none, ours}, sig(banyan.OpSend, func(s *banyan.Signal) { s.From = banyan.PID{} }), Body, nil},
-		{etf.Tuple{12, none, ours, token}, sig(banyan.OpSend, func(s *banyan.Signal) { s.From = banyan.PID{} }), Body, nil},
-		{etf.Tuple{22, theirs, ours}, sig(banyan.OpSend, nil), Body, nil},
-		{etf.Tuple{23, theirs, ours, token}, sig(banyan.OpSend, nil), Body, nil},
-		{etf.Tuple{3, theirs, ours, reason}, sig(banyan.OpExit, nil), NoPayload, reason},
-		{etf.Tuple{13, theirs, ours, token, reason}, sig(banyan.OpExit, nil), NoPayload, reason},
-		{etf.Tuple{24, theirs, ours}, sig(banyan.OpExit, nil), Reason, nil},
-		{etf.Tuple{25, theirs, ours, token}, sig(banyan.OpExit, nil), Reason, nil},
-		{etf.Tuple{8, theirs, ours, reason}, sig(banyan.OpExit2, nil), NoPayload, reason},
-		{etf.Tuple{18, theirs, ours, token, reason}, sig(banyan.OpExit2, nil), NoPayload, reason},
-		{etf.Tuple{26, theirs, ours}, sig(banyan.OpExit2, nil), Reason, nil},
-		{etf.Tuple{27, theirs, ours, token}, sig(banyan.OpExit2, nil), Reason, nil},
-		{etf.Tuple{6, theirs, none, etf.Atom("x")}, sig(banyan.OpSendName, named), Body, nil},
-		{etf.Tuple{16, theirs, none, etf.Atom("x"), token}, sig(banyan.OpSendName, named), Body, nil},
-		{etf.Tuple{7, third, ours}, sig(banyan.OpGroupLeader, func(s *banyan.Signal) { s.From = third }), NoPayload, nil},
-		{etf.Tuple{19, theirs, ours, ref}, sig(banyan.OpMonitor, func(s *banyan.Signal) { s.Ref = ref }), NoPayload, nil},
-		{etf.Tuple{19, theirs, etf.Atom("x"), ref}, sig(banyan.OpMonitor, func(s *banyan.Signal) { named(s); s.Ref = ref }), NoPayload, nil},
-		{etf.Tuple{20, theirs, etf.Atom("x"), ref}, sig(banyan.OpDemonitor, func(s *banyan.Signal) { named(s); s.Ref = ref }), NoPayload, nil},
-		{etf.Tuple{21, theirs, ours, ref, reason}, sig(banyan.OpDown, func(s *banyan.Signal) { s.Ref = ref }), NoPayload, reason},
-		{etf.Tuple{28, etf.Atom("x"), ours, ref}, sig(banyan.OpDown, func(s *banyan.Signal) { s.From = banyan.PID{}; s.Name = "x"; s.Ref = ref }), Reason, nil},
-		{etf.Tuple{31, ref, ours, 3, theirs}, sig(banyan.OpSpawnReply, func(s *banyan.Signal) { s.Ref = ref; s.Linked, s.Monitored = true, true }), NoPayload, nil},
-		{etf.Tuple{32, ref, ours, 0, etf.Atom("notsup"), token}, sig(banyan.OpSpawnReply, func(s *banyan.Signal) { s.From = banyan.PID{}; s.Ref = ref; s.Err = "notsup" }), NoPayload, nil},
-		{etf.Tuple{33, theirs, ref}, sig(banyan.OpSendAlias, alias), Body, nil},
-		{etf.Tuple{34, theirs, ref, token}, sig(banyan.OpSendAlias, alias), Body, nil},
-		{etf.Tuple{35, uint64(math.MaxUint64), theirs, ours}, sig(banyan.OpUnlink, func(s *banyan.Signal) { s.ID = math.MaxUint64 }), NoPayload, nil},
-		{etf.Tuple{36, 1, theirs, ours}, sig(banyan.OpUnlinkAck, func(s *banyan.Signal) { s.ID = 1 }), NoPayload, nil},
-		{etf.Tuple{37, 0, theirs, ours}, sig(banyan.OpSend, nil), Body, nil},
-		{etf.Tuple{37, 1 + 2, theirs, ours, token, "more", "and more"}, sig(banyan.OpSend, nil), Body, nil},
-		{etf.Tuple{37, 4, theirs, ref}, sig(banyan.OpSendAlias, alias), Body, nil},
-		{etf.Tuple{37, 8, theirs, etf.Atom("x")}, sig(banyan.OpSendName, named), Body, nil},
-		{etf.Tuple{37, 16, theirs, ours}, sig(banyan.OpExit2, nil), Reason, nil},
-		{etf.Tuple{37, new(big.Int).Lsh(big.NewInt(1), 100), theirs, ours}, sig(banyan.OpSend, nil), Body, nil},
+		{etf.Tuple{1, theirs, ours}, sig(transport.OpLink, nil), NoPayload, nil},
+		{etf.Tuple{2, none, ours}, sig(transport.OpSend, func(s *transport.Signal) { s.From = banyan.PID{} }), Body, nil},
+		{etf.Tuple{12, none, ours, token}, sig(transport.OpSend, func(s *transport.Signal) { s.From = banyan.PID{} }), Body, nil},
+		{etf.Tuple{22, theirs, ours}, sig(transport.OpSend, nil), Body, nil},
+		{etf.Tuple{23, theirs, ours, token}, sig(transport.OpSend, nil), Body, nil},
+		{etf.Tuple{3, theirs, ours, reason}, sig(transport.OpExit, nil), NoPayload, reason},
+		{etf.Tuple{13, theirs, ours, token, reason}, sig(transport.OpExit, nil), NoPayload, reason},
+		{etf.Tuple{24, theirs, ours}, sig(transport.OpExit, nil), Reason, nil},
+		{etf.Tuple{25, theirs, ours, token}, sig(transport.OpExit, nil), Reason, nil},
+		{etf.Tuple{8, theirs, ours, reason}, sig(transport.OpExit2, nil), NoPayload, reason},
+		{etf.Tuple{18, theirs, ours, token, reason}, sig(transport.OpExit2, nil), NoPayload, reason},
+		{etf.Tuple{26, theirs, ours}, sig(transport.OpExit2, nil), Reason, nil},
+		{etf.Tuple{27, theirs, ours, token}, sig(transport.OpExit2, nil), Reason, nil},
+		{etf.Tuple{6, theirs, none, etf.Atom("x")}, sig(transport.OpSendName, named), Body, nil},
+		{etf.Tuple{16, theirs, none, etf.Atom("x"), token}, sig(transport.OpSendName, named), Body, nil},
+		{etf.Tuple{7, third, ours}, sig(transport.OpGroupLeader, func(s *transport.Signal) { s.From = third }), NoPayload, nil},
+		{etf.Tuple{19, theirs, ours, ref}, sig(transport.OpMonitor, func(s *transport.Signal) { s.Ref = ref }), NoPayload, nil},
+		{etf.Tuple{19, theirs, etf.Atom("x"), ref}, sig(transport.OpMonitor, func(s *transport.Signal) { named(s); s.Ref = ref }), NoPayload, nil},
+		{etf.Tuple{20, theirs, etf.Atom("x"), ref}, sig(transport.OpDemonitor, func(s *transport.Signal) { named(s); s.Ref = ref }), NoPayload, nil},
+		{etf.Tuple{21, theirs, ours, ref, reason}, sig(transport.OpDown, func(s *transport.Signal) { s.Ref = ref }), NoPayload, reason},
+		{etf.Tuple{28, etf.Atom("x"), ours, ref}, sig(transport.OpDown, func(s *transport.Signal) { s.From = banyan.PID{}; s.Name = "x"; s.Ref = ref }), Reason, nil},
+		{etf.Tuple{31, ref, ours, 3, theirs}, sig(transport.OpSpawnReply, func(s *transport.Signal) { s.Ref = ref; s.Linked, s.Monitored = true, true }), NoPayload, nil},
+		{etf.Tuple{32, ref, ours, 0, etf.Atom("notsup"), token}, sig(transport.OpSpawnReply, func(s *transport.Signal) { s.From = banyan.PID{}; s.Ref = ref; s.Err = "notsup" }), NoPayload, nil},
+		{etf.Tuple{33, theirs, ref}, sig(transport.OpSendAlias, alias), Body, nil},
+		{etf.Tuple{34, theirs, ref, token}, sig(transport.OpSendAlias, alias), Body, nil},
+		{etf.Tuple{35, uint64(math.MaxUint64), theirs, ours}, sig(transport.OpUnlink, func(s *transport.Signal) { s.ID = math.MaxUint64 }), NoPayload, nil},
+		{etf.Tuple{36, 1, theirs, ours}, sig(transport.OpUnlinkAck, func(s *transport.Signal) { s.ID = 1 }), NoPayload, nil},
+		{etf.Tuple{37, 0, theirs, ours}, sig(transport.OpSend, nil), Body, nil},
+		{etf.Tuple{37, 1 + 2, theirs, ours, token, "more", "and more"}, sig(transport.OpSend, nil), Body, nil},
+		{etf.Tuple{37, 4, theirs, ref}, sig(transport.OpSendAlias, alias), Body, nil},
+		{etf.Tuple{37, 8, theirs, etf.Atom("x")}, sig(transport.OpSendName, named), Body, nil},
+		{etf.Tuple{37, 16, theirs, ours}, sig(transport.OpExit2, nil), Reason, nil},
+		{etf.Tuple{37, new(big.Int).Lsh(big.NewInt(1), 100), theirs, ours}, sig(transport.OpSend, nil), Body, nil},
 	} {
 		m, err := decode(t, tc.term)
 		if err != nil {
@@ -152,8 +153,8 @@ func TestDecodeRefuses(t *testing.T) {
 }
 
 func TestEncodeRefuses(t *testing.T) {
-	for _, s := range []banyan.Signal{{}, {Op: 99}, {Op: banyan.OpSend}, {Op: banyan.OpUnlink, From: theirs, To: ours}, {Op: banyan.OpSpawn, From: theirs},
-		{Op: banyan.OpSpawn, From: theirs, Spawn: &banyan.SpawnRequest{Args: make([]any, 256)}}} {
+	for _, s := range []transport.Signal{{}, {Op: 99}, {Op: transport.OpSend}, {Op: transport.OpUnlink, From: theirs, To: ours}, {Op: transport.OpSpawn, From: theirs},
+		{Op: transport.OpSpawn, From: theirs, Spawn: &transport.SpawnRequest{Args: make([]any, 256)}}} {
 		var e etf.Encoder
 		if _, err := Encode(&e, ours, &s, Forms{true, true}); !errors.Is(err, ErrSignal) {
 			t.Errorf("%+v: %v", s, err)

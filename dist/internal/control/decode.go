@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // ErrInvalid: a control message that no correct peer sends. The connection cannot be kept.
@@ -19,7 +20,7 @@ type Ends struct{ Local, Peer banyan.Atom }
 // Message is a decoded control message.
 type Message struct {
 	// Signal has all fields but Reason and Body, and of a spawn request all but Args.
-	Signal banyan.Signal
+	Signal transport.Signal
 	// Payload is what follows. Reason is the term of a reason that did not travel as payload; HasReason says so.
 	Payload   Payload
 	Reason    any
@@ -73,44 +74,44 @@ func (r *reader) elements(op int64, m *Message, token bool) {
 	s := &m.Signal
 	switch op {
 	case opLink:
-		s.Op, s.From, s.To = banyan.OpLink, r.theirs(), r.ours()
+		s.Op, s.From, s.To = transport.OpLink, r.theirs(), r.ours()
 	case opSend, opSendTT:
-		s.Op = banyan.OpSend
+		s.Op = transport.OpSend
 		r.atom() // the cookie of old
 		s.To = r.pid()
 		r.skip(token)
 	case opSendSender, opSendSenderTT:
-		s.Op, s.From, s.To = banyan.OpSend, r.pid(), r.pid()
+		s.Op, s.From, s.To = transport.OpSend, r.pid(), r.pid()
 		r.skip(token)
 	case opRegSend, opRegSendTT:
-		s.Op, s.From = banyan.OpSendName, r.pid()
+		s.Op, s.From = transport.OpSendName, r.pid()
 		r.atom()
 		s.Name = r.atom()
 		r.skip(token)
 	case opAliasSend, opAliasSendTT:
-		s.Op, s.From, s.Ref = banyan.OpSendAlias, r.pid(), r.ref()
+		s.Op, s.From, s.Ref = transport.OpSendAlias, r.pid(), r.ref()
 		r.skip(token)
 	case opExit, opExitTT, opPayloadExit, opPayloadExitTT:
-		s.Op, s.From, s.To = banyan.OpExit, r.theirs(), r.ours()
+		s.Op, s.From, s.To = transport.OpExit, r.theirs(), r.ours()
 		r.skip(token)
 		r.reason(m)
 	case opExit2, opExit2TT, opPayloadExit2, opPayloadExit2TT:
-		s.Op, s.From, s.To = banyan.OpExit2, r.theirs(), r.pid()
+		s.Op, s.From, s.To = transport.OpExit2, r.theirs(), r.pid()
 		r.skip(token)
 		r.reason(m)
 	case opGroupLeader:
-		s.Op, s.From, s.To = banyan.OpGroupLeader, r.pid(), r.pid()
+		s.Op, s.From, s.To = transport.OpGroupLeader, r.pid(), r.pid()
 	case opMonitorP, opDemonitorP:
-		s.Op, s.From = banyan.OpMonitor, r.theirs()
+		s.Op, s.From = transport.OpMonitor, r.theirs()
 		if op == opDemonitorP {
-			s.Op = banyan.OpDemonitor
+			s.Op = transport.OpDemonitor
 		}
 		if s.To, s.Name = r.pidOrName(); s.Name == "" { // we do not answer for another node's process
 			r.mustBe(s.To, r.ends.Local)
 		}
 		s.Ref = r.ref()
 	case opMonitorPExit, opPayloadMonitorPExit:
-		s.Op = banyan.OpDown
+		s.Op = transport.OpDown
 		s.From, s.Name = r.pidOrName()
 		if s.Name == "" {
 			r.mustBe(s.From, r.ends.Peer)
@@ -124,9 +125,9 @@ func (r *reader) elements(op int64, m *Message, token bool) {
 		r.spawnReply(m)
 		r.skip(token)
 	case opUnlinkID, opUnlinkIDAck:
-		s.Op = banyan.OpUnlink
+		s.Op = transport.OpUnlink
 		if op == opUnlinkIDAck {
-			s.Op = banyan.OpUnlinkAck
+			s.Op = transport.OpUnlinkAck
 		}
 		s.ID, s.From, s.To = r.id(), r.theirs(), r.ours()
 	}
@@ -155,14 +156,14 @@ func (r *reader) altact(m *Message, n int) {
 	case flags&altactAlias != 0 && flags&altactName != 0:
 		r.fail("both an alias and a name")
 	case flags&altactAlias != 0:
-		s.Op, s.Ref = banyan.OpSendAlias, r.ref()
+		s.Op, s.Ref = transport.OpSendAlias, r.ref()
 	case flags&altactName != 0:
-		s.Op, s.Name = banyan.OpSendName, r.atom()
+		s.Op, s.Name = transport.OpSendName, r.atom()
 	default:
-		s.Op, s.To = banyan.OpSend, r.pid()
+		s.Op, s.To = transport.OpSend, r.pid()
 	}
 	if flags&altactExit != 0 {
-		s.Op, m.Payload = banyan.OpExit2, Reason
+		s.Op, m.Payload = transport.OpExit2, Reason
 		r.mustBe(s.From, r.ends.Peer)
 	}
 	if flags&altactToken != 0 && n < 5 {
@@ -190,7 +191,7 @@ func (r *reader) flags() (uint64, error) {
 // spawnReply reads {31, Ref, To, Flags, PidOrAtom}.
 func (r *reader) spawnReply(m *Message) {
 	s := &m.Signal
-	s.Op, s.Ref, s.To = banyan.OpSpawnReply, r.ref(), r.pid()
+	s.Op, s.Ref, s.To = transport.OpSpawnReply, r.ref(), r.pid()
 	flags := r.int()
 	s.Linked, s.Monitored = flags&spawnLinked != 0, flags&spawnMonitored != 0
 	s.From, s.Err = r.pidOrName()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // ErrSignal: a signal that lacks what its operation needs.
@@ -21,13 +22,13 @@ type Forms struct {
 
 // Encode writes the control message of s and says what payload must follow. nobody is a pid of this node, which stands in
 // where the format wants a sender and s has none.
-func Encode(e *etf.Encoder, nobody banyan.PID, s *banyan.Signal, f Forms) (Payload, error) {
+func Encode(e *etf.Encoder, nobody banyan.PID, s *transport.Signal, f Forms) (Payload, error) {
 	from := s.From
 	if from.IsZero() {
 		from = nobody
 	}
 	switch s.Op {
-	case banyan.OpSend:
+	case transport.OpSend:
 		if s.To.IsZero() {
 			return 0, fmt.Errorf("%w: a message to nobody", ErrSignal)
 		}
@@ -40,46 +41,46 @@ func Encode(e *etf.Encoder, nobody banyan.PID, s *banyan.Signal, f Forms) (Paylo
 		}
 		e.PID(s.To)
 		return Body, e.Err()
-	case banyan.OpSendName:
+	case transport.OpSendName:
 		head(e, 4, opRegSend)
 		e.PID(from)
 		e.Atom("")
 		e.Atom(s.Name)
 		return Body, e.Err()
-	case banyan.OpSendAlias:
+	case transport.OpSendAlias:
 		head(e, 3, opAliasSend)
 		e.PID(from)
 		e.Ref(s.Ref)
 		return Body, e.Err()
-	case banyan.OpLink:
+	case transport.OpLink:
 		pair(e, opLink, s)
 		return NoPayload, e.Err()
-	case banyan.OpExit:
+	case transport.OpExit:
 		if !f.Payload {
 			return within(e, opExit, s)
 		}
 		pair(e, opPayloadExit, s)
 		return Reason, e.Err()
-	case banyan.OpExit2:
+	case transport.OpExit2:
 		if !f.Payload {
 			return within(e, opExit2, s)
 		}
 		pair(e, opPayloadExit2, s)
 		return Reason, e.Err()
-	case banyan.OpGroupLeader:
+	case transport.OpGroupLeader:
 		pair(e, opGroupLeader, s)
 		return NoPayload, e.Err()
-	case banyan.OpUnlink:
+	case transport.OpUnlink:
 		return NoPayload, unlink(e, opUnlinkID, s)
-	case banyan.OpUnlinkAck:
+	case transport.OpUnlinkAck:
 		return NoPayload, unlink(e, opUnlinkIDAck, s)
-	case banyan.OpMonitor:
+	case transport.OpMonitor:
 		watch(e, opMonitorP, s)
 		return NoPayload, e.Err()
-	case banyan.OpDemonitor:
+	case transport.OpDemonitor:
 		watch(e, opDemonitorP, s)
 		return NoPayload, e.Err()
-	case banyan.OpDown:
+	case transport.OpDown:
 		payload := Reason
 		if f.Payload {
 			head(e, 4, opPayloadMonitorPExit)
@@ -91,9 +92,9 @@ func Encode(e *etf.Encoder, nobody banyan.PID, s *banyan.Signal, f Forms) (Paylo
 		e.PID(s.To)
 		e.Ref(s.Ref)
 		return payload, e.Err()
-	case banyan.OpSpawn:
+	case transport.OpSpawn:
 		return Args, spawn(e, s)
-	case banyan.OpSpawnReply:
+	case transport.OpSpawnReply:
 		payload := spawnReply(e, s)
 		return payload, e.Err()
 	}
@@ -106,14 +107,14 @@ func head(e *etf.Encoder, arity int, op int64) {
 }
 
 // pair writes {Op, From, To}.
-func pair(e *etf.Encoder, op int64, s *banyan.Signal) {
+func pair(e *etf.Encoder, op int64, s *transport.Signal) {
 	head(e, 3, op)
 	e.PID(s.From)
 	e.PID(s.To)
 }
 
 // within writes {Op, From, To, of which the reason is the last element.
-func within(e *etf.Encoder, op int64, s *banyan.Signal) (Payload, error) {
+func within(e *etf.Encoder, op int64, s *transport.Signal) (Payload, error) {
 	head(e, 4, op)
 	e.PID(s.From)
 	e.PID(s.To)
@@ -121,7 +122,7 @@ func within(e *etf.Encoder, op int64, s *banyan.Signal) (Payload, error) {
 }
 
 // unlink writes {Op, ID, From, To}.
-func unlink(e *etf.Encoder, op int64, s *banyan.Signal) error {
+func unlink(e *etf.Encoder, op int64, s *transport.Signal) error {
 	if s.ID == 0 {
 		return fmt.Errorf("%w: unlinking needs an id", ErrSignal)
 	}
@@ -133,7 +134,7 @@ func unlink(e *etf.Encoder, op int64, s *banyan.Signal) error {
 }
 
 // watch writes {Op, From, ToPidOrName, Ref}.
-func watch(e *etf.Encoder, op int64, s *banyan.Signal) {
+func watch(e *etf.Encoder, op int64, s *transport.Signal) {
 	head(e, 4, op)
 	e.PID(s.From)
 	pidOrName(e, s.To, s.Name)
@@ -150,7 +151,7 @@ func pidOrName(e *etf.Encoder, p banyan.PID, name banyan.Atom) {
 }
 
 // spawn writes {29, ReqId, From, GroupLeader, {M, F, Arity}, Opts}.
-func spawn(e *etf.Encoder, s *banyan.Signal) error {
+func spawn(e *etf.Encoder, s *transport.Signal) error {
 	req := s.Spawn
 	if req == nil || len(req.Args) > 255 {
 		return fmt.Errorf("%w: a spawn of nothing, or with over 255 arguments", ErrSignal)
@@ -192,7 +193,7 @@ func spawn(e *etf.Encoder, s *banyan.Signal) error {
 }
 
 // spawnReply writes {31, Ref, To, Flags, PidOrAtom}.
-func spawnReply(e *etf.Encoder, s *banyan.Signal) Payload {
+func spawnReply(e *etf.Encoder, s *transport.Signal) Payload {
 	var flags int64
 	payload := NoPayload
 	if s.Err != "" && s.Reason != nil {

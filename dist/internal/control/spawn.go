@@ -5,6 +5,7 @@ package control
 import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/transport"
 )
 
 // nameOption is the option of a spawn by which one Banyan node has another register the process.
@@ -24,8 +25,8 @@ func knownOption(name banyan.Atom) bool {
 // spawn reads {29, ReqId, From, GroupLeader, {M, F, Arity}, Opts}.
 func (r *reader) spawn(m *Message) {
 	s := &m.Signal
-	req := &banyan.SpawnRequest{}
-	s.Op, s.Spawn = banyan.OpSpawn, req
+	req := &transport.SpawnRequest{}
+	s.Op, s.Spawn = transport.OpSpawn, req
 	s.Ref, s.From, req.GroupLeader = r.ref(), r.theirs(), r.pid()
 	if r.err != nil {
 		return

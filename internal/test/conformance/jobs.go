@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -67,7 +68,7 @@ func (c *Cluster) finishAudits() {
 	Eventually(c.t, func() error { return balance(auditCount) })
 	Eventually(c.t, func() (err error) {
 		for _, n := range c.Nodes {
-			err = errors.Join(err, equal("due jobs", n.Placer.Outbox().Jobs, 0))
+			err = errors.Join(err, equal("due jobs", friend.Of[place.Placer]().Outbox(n.Placer).Jobs, 0))
 		}
 		return err
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // driver does what its callers ask for, so that they can test this node as a client. A call gives {ok, Result} or {error,
@@ -101,7 +102,9 @@ func result(v any, err error) any {
 	return etf.Tuple{etf.Atom("ok"), v}
 }
 
-func failed(err error) any { return etf.Tuple{etf.Atom("error"), dist.ReasonTerm(err)} }
+func failed(err error) any {
+	return etf.Tuple{etf.Atom("error"), friend.Of[dist.Transport]().ReasonTerm(err)}
+}
 
 // TermCast has nothing to do.
 func (d *driver) TermCast(*banyan.Self, any) error { return nil }
@@ -112,12 +115,12 @@ func (d *driver) Info(self *banyan.Self, m any) error {
 	case banyan.Down:
 		if w, ok := d.monitors[m.Monitor]; ok {
 			delete(d.monitors, m.Monitor)
-			tell(self, w.asked, etf.Atom("down"), m.Monitor, w.object, dist.ReasonTerm(m.Reason))
+			tell(self, w.asked, etf.Atom("down"), m.Monitor, w.object, friend.Of[dist.Transport]().ReasonTerm(m.Reason))
 		}
 	case banyan.Exit:
 		if asked, ok := d.links[m.From]; ok {
 			delete(d.links, m.From)
-			tell(self, asked, etf.Atom("exit"), m.From, dist.ReasonTerm(m.Reason))
+			tell(self, asked, etf.Atom("exit"), m.From, friend.Of[dist.Transport]().ReasonTerm(m.Reason))
 		}
 	case banyan.NodeDown:
 		for _, asked := range d.nodes[m.Node] {
@@ -170,7 +173,7 @@ var commands = map[banyan.Atom]command{
 		if err != nil {
 			return nil, err
 		}
-		return okAtom, banyan.SendExit(self, pid, dist.TermReason(a[1]))
+		return okAtom, banyan.SendExit(self, pid, friend.Of[dist.Transport]().TermReason(a[1]))
 	}, nil},
 	"call": {3, nil, func(ctx context.Context, a []any) (any, error) {
 		to, err := destination(ctx, a[0])

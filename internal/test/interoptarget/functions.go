@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/erlio"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/global"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/rpc"
 )
@@ -44,14 +45,14 @@ func functions() []rpc.Function {
 			}
 		}),
 		rpc.Raw("math", "crash", 1, func(_ context.Context, a []any) (any, error) {
-			return nil, rpc.Exit(dist.TermReason(a[0]))
+			return nil, rpc.Exit(friend.Of[dist.Transport]().TermReason(a[0]))
 		}),
 		rpc.Raw("math", "raise", 2, func(_ context.Context, a []any) (any, error) {
 			switch a[0] {
 			case etf.Atom("throw"):
 				return nil, rpc.Throw(a[1])
 			case etf.Atom("exit"):
-				return nil, rpc.Exit(dist.TermReason(a[1]))
+				return nil, rpc.Exit(friend.Of[dist.Transport]().TermReason(a[1]))
 			case etf.Atom("error"):
 				return nil, &banyan.TermError{Term: a[1]}
 			}

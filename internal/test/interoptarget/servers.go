@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // echo answers whoever shows an address.
@@ -81,7 +82,7 @@ type exiter struct{}
 
 func (exiter) Info(self *banyan.Self, m any) error {
 	if t, ok := m.(etf.Tuple); ok && len(t) == 2 && t[0] == etf.Atom("exit") {
-		self.Stop(dist.TermReason(t[1]))
+		self.Stop(friend.Of[dist.Transport]().TermReason(t[1]))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/rpc"
 )
@@ -172,7 +173,7 @@ func testQueues(t *testing.T, c *client) {
 		t.Errorf("%+v", infos)
 	}
 	// And so may we, by gen_server:call.
-	r, err := banyan.CallAny(c.ctx, orders.PID, etf.Tuple{etf.Atom("info"), etf.List{etf.Atom("messages"), etf.Atom("consumers")}})
+	r, err := harness.Ask(c.ctx, orders.PID, etf.Tuple{etf.Atom("info"), etf.List{etf.Atom("messages"), etf.Atom("consumers")}})
 	if err != nil || etf.Format(r) != "{ok,[{messages,0},{consumers,0}]}" {
 		t.Error(etf.Format(r), err)
 	}
@@ -244,7 +245,7 @@ func testKillBroker(t *testing.T, c *client) {
 		self.MonitorNode(c.broker.node, true)
 		byName = self.MonitorName("rabbit_node_monitor", c.broker.node)
 		byPID = self.Monitor(q.PID)
-		known, err = banyan.CallAny(self, q.PID, etf.Tuple{etf.Atom("info"), etf.List{etf.Atom("name")}}) // the monitors are there
+		known, err = harness.Ask(self, q.PID, etf.Tuple{etf.Atom("info"), etf.List{etf.Atom("name")}}) // the monitors are there
 	})
 	if err != nil {
 		t.Fatal(known, err)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/task"
 	"github.com/banyan-go/banyan/workflow"
@@ -91,11 +93,11 @@ func (a actor) performVia(op *Op, t token) error {
 	if op.Via == ViaSelf {
 		// The oracles must not be able to tell self.Context() from self.
 		if op.joinsTurn() && !op.keyed() && op.ID%2 == 0 && traitsOf(a.execution.process).posts {
-			carried, err := banyan.Carried(a.ctx)
+			carried, err := friend.Of[banyan.Node]().CarriedBy(a.ctx)
 			if err != nil {
 				return err
 			}
-			a.ctx = banyan.WithCarried(self.Context(), carried)
+			a.ctx = friend.Of[banyan.Node]().WithCarried(self.Context(), carried)
 		}
 		return a.perform(op, t).err
 	}
@@ -110,7 +112,7 @@ func (a actor) performVia(op *Op, t token) error {
 	}
 	switch via {
 	case ViaGoroutine:
-		var done banyan.Latch
+		var done pace.Latch
 		result := make(chan error, 1)
 		ctx := self.Context()
 		go func() {

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
 )
@@ -54,7 +55,7 @@ type (
 	// meter is the process of one connection.
 	meter struct {
 		readings atomic.Int64
-		stopping banyan.Latch
+		stopping pace.Latch
 	}
 	reading   struct{}
 	stopMeter struct{}
@@ -114,7 +115,7 @@ func (b *build) runDispatch(ctx context.Context, m dispatch) error {
 	_, err := banyan.Call(ctx, b.meters.Of(m.Key), m)
 	switch {
 	case err == nil:
-		delivered.(*banyan.Latch).Open()
+		delivered.(*pace.Latch).Open()
 		return nil
 	case m.Pause == 0 && errors.Is(err, registry.ErrOffline):
 		return err
@@ -155,7 +156,7 @@ type meterRound struct {
 }
 
 func (r meterRound) run() {
-	delivered := &banyan.Latch{}
+	delivered := &pace.Latch{}
 	r.w.awaitedDispatches.Store(r.dispatch, delivered)
 	defer r.w.awaitedDispatches.Delete(r.dispatch)
 	enqueued := r.on(2, func(n *node) error { return n.build.dispatches.Enqueue(n.ctx, r.dispatch) }) == nil

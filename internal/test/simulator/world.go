@@ -63,7 +63,7 @@ type world struct {
 	// following is done when the subscriptions of Scenario.Shifts are to stop.
 	following    context.Context
 	endFollowing context.CancelFunc
-	// awaitedDispatches has a *banyan.Latch for the dispatch to each meter whose round is under way.
+	// awaitedDispatches has a *pace.Latch for the dispatch to each meter whose round is under way.
 	awaitedDispatches sync.Map
 
 	// mu is never held while virtual time passes.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -196,7 +197,7 @@ func (b *Book) Run() {
 	b.kind.books.Store(b.shard.Address(), b)
 	context.AfterFunc(ctx, func() { b.kind.books.CompareAndDelete(b.shard.Address(), b) })
 	for b.load() != nil {
-		if !pace.Sleep(ctx, pace.ScanRetry) {
+		if !backoff.Sleep(ctx, pace.ScanRetry) {
 			return
 		}
 	}
@@ -220,7 +221,7 @@ func (b *Book) Run() {
 		} else if next != 0 {
 			timer.ResetDeadline(b.kind.Clock.Until(next), pace.MaxSleep)
 		}
-		pace.Sleep(ctx, max(pace.ScanRetry, 4*time.Since(began))) // cleaning takes a fifth of the time at most
+		backoff.Sleep(ctx, max(pace.ScanRetry, 4*time.Since(began))) // cleaning takes a fifth of the time at most
 	}
 }
 

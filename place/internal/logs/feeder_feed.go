@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -256,7 +257,7 @@ func (f *Feeder) fail(text string, longest time.Duration) time.Duration {
 	f.setFailure(text)
 	f.failures++
 	f.logRetry(f.failures, "error", text)
-	return retry.Jitter(min(retry.FirstPause<<min(f.failures-1, 20), longest), f.ID.Name, f.failures)
+	return retry.Jitter(backoff.Nth(f.failures-1, retry.FirstPause, longest), f.ID.Name, f.failures)
 }
 
 func (f *Feeder) endFailures() {

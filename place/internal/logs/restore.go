@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -69,7 +70,7 @@ func (b *Book) awaitSweep(ctx context.Context, key string) error {
 			return err
 		case time.Since(began) > sweepTime:
 			return errNotSwept
-		case !pace.Sleep(ctx, pace.ScanRetry/2):
+		case !backoff.Sleep(ctx, pace.ScanRetry/2):
 			return ctx.Err()
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -210,7 +211,7 @@ func (c *Outbox) Replace(p *Parcel, item store.Item, as Succession) {
 			return
 		}
 		for unknown := stays; unknown; {
-			if !pace.Sleep(c.ctx, pace.ScanRetry) {
+			if !backoff.Sleep(c.ctx, pace.ScanRetry) {
 				return
 			}
 			var err error

@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -165,7 +165,7 @@ func (c *Outbox) awaitName(p *Parcel) error {
 		if settled {
 			return nil
 		}
-		if !pace.Sleep(c.ctx, namePoll) {
+		if !backoff.Sleep(c.ctx, namePoll) {
 			return c.ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -61,7 +62,7 @@ func (d *DB) runProbes() {
 			return
 		}
 		o, began := d.outage.Load(), time.Now()
-		for n := 1; o != nil && pace.Sleep(d.life, probeInterval) && d.outage.Load() == o; n++ {
+		for n := 1; o != nil && backoff.Sleep(d.life, probeInterval) && d.outage.Load() == o; n++ {
 			if err := d.probe(n % probeSlots * probeStride % Buckets); err == nil {
 				d.endOutage()
 			} else if n >= minProbes && time.Since(began) >= refusalTime {

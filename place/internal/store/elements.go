@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // The elements of a place.Map are the rows of a family of its own, named by the id of its table. A record lists the
@@ -179,7 +179,7 @@ func (s *Shard) Sweep() {
 		for failures := 0; ; {
 			asked := s.sweeps.Load()
 			err := s.sweep(d.life)
-			if err != nil && !errors.Is(err, ErrStale) && failures < sweepAttempts && pace.Sleep(d.life, sweepRetry) {
+			if err != nil && !errors.Is(err, ErrStale) && failures < sweepAttempts && backoff.Sleep(d.life, sweepRetry) {
 				failures++
 			} else if s.sweeps.Add(-asked) == 0 {
 				return

@@ -2,7 +2,11 @@
 
 package balance
 
-import "time"
+import (
+	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
+)
 
 // Ejection says when a target that fails gets nothing for a while. The zero value is the defaults.
 type Ejection struct {
@@ -114,7 +118,7 @@ func (g *Group[K]) eject(now time.Duration, t *Target[K], why Outcome) bool {
 
 func (g *Group[K]) sentence(now time.Duration, t *Target[K], why Outcome) {
 	h := &t.health
-	d := min(g.opts.Ejection.Base<<min(h.times, 16), g.opts.Ejection.Most)
+	d := backoff.Nth(h.times, g.opts.Ejection.Base, g.opts.Ejection.Most)
 	*h = health{ejected: true, until: now + d, times: h.times + 1, why: why}
 	t.token = 0
 	g.dirty = true

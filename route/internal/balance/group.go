@@ -284,3 +284,6 @@ func (g *Group[K]) Report(now time.Duration, t *Target[K], r Report) {
 		t.token = 0
 	}
 }
+
+// SetZone changes Options.Zone. It takes effect with the next change of the members.
+func (g *Group[K]) SetZone(zone string) { g.opts.Zone = zone }

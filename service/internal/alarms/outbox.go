@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
@@ -33,12 +34,12 @@ const (
 // watchOutbox raises these alarms, and those about consumers, while the service runs.
 func (s *Set) watchOutbox() {
 	p := s.placer
-	s.monitor.AddSource(func(time.Time) []sysmon.Reading { return outboxReadings(p.Outbox()) })
+	s.monitor.AddSource(func(time.Time) []sysmon.Reading { return outboxReadings(placeHooks.Outbox(p)) })
 	s.monitor.AddSource(func(time.Time) []sysmon.Reading { return buildReadings(placeHooks.AwaitingBuild(p)) })
 	s.WatchConsumers(maxConsumerLag)
 }
 
-func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
+func outboxReadings(o ops.OutboxStats) (list []sysmon.Reading) {
 	if o.DeadLetters > 0 {
 		text := fmt.Sprintf("the cluster has %d dead letters", o.DeadLetters)
 		if o.DeadLetters == 1 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/sysmon"
 	"github.com/banyan-go/banyan/workflow"
@@ -31,10 +32,7 @@ func WatchParkedRuns(ctx context.Context, m *sysmon.Monitor, interval time.Durat
 			last.Store(&parked)
 		}
 		cancel()
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		backoff.Sleep(ctx, interval)
 	}
 }
 

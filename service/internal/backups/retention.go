@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
 )
@@ -73,10 +74,7 @@ func (b *backupSchedule) startPruning(ctx context.Context) {
 			b.log.Error("backup failed", "error", err)
 		}
 		if err != nil || afterFailure {
-			select {
-			case <-time.After(min(b.every, prunePause)):
-			case <-ctx.Done():
-			}
+			backoff.Sleep(ctx, min(b.every, prunePause))
 		}
 	})
 }

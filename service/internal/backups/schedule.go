@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/backup"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/friend"
@@ -154,10 +155,8 @@ func (b *backupSchedule) run(ctx context.Context) {
 		if b.increments == 0 || b.last.Chain == "" { // nodes that compete for the next backup must not be in step
 			wait += rand.N(poll / 10)
 		}
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		b.began.Store(new(time.Now()))
 		attempt, cancel := context.WithTimeout(ctx, b.limit())
@@ -172,9 +171,9 @@ func (b *backupSchedule) run(ctx context.Context) {
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
 			b.log.Error("backup failed", "error", err)
-			wait = min(b.interval(), backupPoll<<min(failures, 4))
+			wait = backoff.Nth(failures, backupPoll, min(b.interval(), 16*backupPoll))
 			if wait < backupPoll { // each attempt pauses the writers
-				wait = min(wait<<min(failures, 16), backupPoll)
+				wait = backoff.Nth(failures, wait, backupPoll)
 			}
 			failures++
 		}

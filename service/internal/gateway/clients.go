@@ -12,8 +12,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -153,7 +153,7 @@ func (g *Gateway) AwaitClients(ctx context.Context, c *cluster.Cluster) {
 			logqueue.Of(g.host.Node).Warn("starting without all Elixir clients", "missing", slices.Sorted(maps.Keys(missing)))
 			return
 		}
-		pace.Sleep(ctx, 20*time.Millisecond)
+		backoff.Sleep(ctx, 20*time.Millisecond)
 	}
 }
 

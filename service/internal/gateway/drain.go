@@ -9,8 +9,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -106,7 +106,7 @@ func (g *Gateway) Finish(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	if left := noticeTime - time.Since(since); left > 0 && len(g.clients.all()) > 0 {
-		pace.Sleep(ctx, left)
+		backoff.Sleep(ctx, left)
 	}
 }
 

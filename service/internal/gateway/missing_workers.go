@@ -11,9 +11,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -37,7 +37,7 @@ type missingWorker struct{ first, last time.Time }
 func (all *gatewayClients) awaitWorker(ctx context.Context, worker etf.Atom) error {
 	node, began := banyan.NodeOf(ctx), time.Now()
 	found := friend.Of[place.Placer]().AwaitWorker(ctx, all.noteMissing(worker, began), func() bool {
-		for time.Since(began) < workerWait && pace.Sleep(ctx, workerPoll) {
+		for time.Since(began) < workerWait && backoff.Sleep(ctx, workerPoll) {
 			if all.hasRunner(node, worker) {
 				return true
 			}

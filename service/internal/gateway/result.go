@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
@@ -61,7 +62,7 @@ func (r *gatewayRequest) failure(f gatewayFailure) any {
 	}
 	t, err := etf.TermOf(f)
 	if err != nil { // a code that is too long for an atom, or a reason that cannot be encoded
-		return r.failure(gatewayFailure{Class: f.Class, Message: f.Message, Reason: dist.ReasonTerm(errors.New(f.Message))})
+		return r.failure(gatewayFailure{Class: f.Class, Message: f.Message, Reason: friend.Of[dist.Transport]().ReasonTerm(errors.New(f.Message))})
 	}
 	return etf.Tuple{etf.Atom("error"), t}
 }
@@ -89,7 +90,7 @@ func (r *gatewayRequest) classify(err error) gatewayFailure {
 		}
 		outcome.Log(o, run.Err)
 		return gatewayFailure{Class: classRefused, Code: outcome.RegisteredName(run.Err), Message: o.Text,
-			Reason: dist.ReasonTerm(run.Err)}
+			Reason: friend.Of[dist.Transport]().ReasonTerm(run.Err)}
 	}
 	if errors.Is(err, errors.ErrUnsupported) && errors.Is(err, banyan.ErrNotDelivered) { // once, but no receipts
 		return gatewayFailure{Class: classInvalid, Message: err.Error()}
@@ -104,7 +105,7 @@ func (r *gatewayRequest) classify(err error) gatewayFailure {
 	outcome.Log(o, err)
 	f := gatewayFailure{Class: r.classOf(err, o), Code: o.Code, Message: o.Text, RetryAfter: o.Pause}
 	if f.Class == classRefused {
-		f.Reason = dist.ReasonTerm(err)
+		f.Reason = friend.Of[dist.Transport]().ReasonTerm(err)
 	} else if !outcome.Has[*failure.Declared](err) && !outcome.Has[*turn.Temporary](err) && f.Class != classInvalid {
 		f.Code = "" // that of a timeout or a lost connection depends on where it was noticed
 	}

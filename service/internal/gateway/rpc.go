@@ -30,7 +30,7 @@ func (g *Gateway) callFunction(ctx context.Context, r *gatewayRequest) any {
 			return r.fail(classInvalid, err.Error()), nil
 		}
 		if errors.Is(err, banyan.ErrNotDelivered) { // that was a call of the function, which itself has run
-			err = banyan.Nested(err)
+			err = nodeHooks.Nested(err)
 		}
 		return r.result(value, err), nil
 	})

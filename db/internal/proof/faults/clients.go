@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/db/internal/proof/check"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 const (
@@ -119,7 +120,7 @@ const (
 )
 
 func (w *worker) transfer(process int, rng *rand.Rand) {
-	if over := now() % int64(round); over > int64(busy) && !pause(w.ctx, round-time.Duration(over)) {
+	if over := now() % int64(round); over > int64(busy) && !backoff.Sleep(w.ctx, round-time.Duration(over)) {
 		return
 	}
 	const relatives = accountsN / families

@@ -5,9 +5,7 @@
 package main
 
 import (
-	"context"
 	"syscall"
-	"time"
 	"unsafe"
 )
 
@@ -19,15 +17,4 @@ func now() int64 {
 		panic("faults: CLOCK_BOOTTIME: " + e.Error()) // Linux has it since 2.6.39
 	}
 	return ts.Nano()
-}
-
-// pause waits, and reports whether ctx goes on.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }

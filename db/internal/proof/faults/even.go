@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/db/internal/proof/check"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // even waits until all rows that replicas here have are those that a strict read finds.
@@ -30,7 +31,7 @@ func (w *worker) even() {
 				rows += n
 				break
 			}
-			if !pause(ctx, 100*time.Millisecond) {
+			if !backoff.Sleep(ctx, 100*time.Millisecond) {
 				w.say("even not: %v", err)
 				return
 			}
@@ -86,7 +87,7 @@ func (w *worker) lastReads(file string) string {
 	defer cancel()
 	read := func(do func() check.Outcome) bool {
 		for do() != check.Committed {
-			if !pause(ctx, 50*time.Millisecond) {
+			if !backoff.Sleep(ctx, 50*time.Millisecond) {
 				return false
 			}
 		}

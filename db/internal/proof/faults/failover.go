@@ -14,6 +14,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // way is how a node ends.
@@ -119,7 +121,7 @@ func (w way) once(ctx context.Context, f *fleet) (r killed, err error) {
 	if _, err := client.ask("write", 10*time.Second); err != nil {
 		return r, err
 	}
-	if !pause(ctx, time.Second) {
+	if !backoff.Sleep(ctx, time.Second) {
 		return r, ctx.Err()
 	}
 	s.mu.Lock()
@@ -138,7 +140,7 @@ func (w way) once(ctx context.Context, f *fleet) (r killed, err error) {
 	case <-time.After(30 * time.Second):
 		return r, fmt.Errorf("n%d is not declared down", s.n)
 	}
-	pause(ctx, 2*time.Second)
+	backoff.Sleep(ctx, 2*time.Second)
 	text, err := client.ask("written", 20*time.Second)
 	if err != nil {
 		return r, err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // fleet is the nodes, and the hosts they are on.
@@ -312,7 +313,7 @@ func (f *fleet) until(ctx context.Context, within time.Duration, what string, co
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for !cond() {
-		if !pause(ctx, 50*time.Millisecond) {
+		if !backoff.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("not within %v: %s", within, what)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"context"
 	"math/bits"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // connected: more than half of the hosts have a node that is well, and all of these reach each other. `ok` is by host, from 0, and so are joined's arguments.
@@ -39,7 +41,7 @@ func clique(set int, ok []bool, joined func(a, b int) bool) bool {
 
 // watchMajority notes, until ctx ends, at which moments there was no connected majority. It looks twenty times a second.
 func (f *fleet) watchMajority(ctx context.Context) (without []int64) {
-	for pause(ctx, 50*time.Millisecond) {
+	for backoff.Sleep(ctx, 50*time.Millisecond) {
 		var ok []bool
 		for _, s := range f.seats[1:] {
 			ok = append(ok, s.is(well))

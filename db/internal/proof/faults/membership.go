@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/db/internal/proof/check"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // movesWanted is how many replicas move at least.
@@ -41,10 +42,10 @@ func membership(ctx context.Context, seed uint64, megabytes int, keep bool, out 
 		return err
 	}
 	f.say("three nodes serve")
-	pause(ctx, 5*time.Second)
+	backoff.Sleep(ctx, 5*time.Second)
 	v := &verdict{began: now()}
 	m.moves = 0
-	pause(ctx, 40*time.Second)
+	backoff.Sleep(ctx, 40*time.Second)
 	quiet := now()
 	for _, s := range f.seats[4:] {
 		s.start()

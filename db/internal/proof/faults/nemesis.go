@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // nemesis does things to the fleet: one goroutine to its network, another to its nodes.
@@ -41,7 +42,7 @@ func newNemesis(f *fleet) *nemesis { return &nemesis{f: f, faults: map[string]in
 func (n *nemesis) run(ctx context.Context) {
 	n.wg.Go(func() {
 		rng := rand.New(rand.NewPCG(n.f.seed, 1))
-		for pause(ctx, between(rng, 3*time.Second, 9*time.Second)) {
+		for backoff.Sleep(ctx, between(rng, 3*time.Second, 9*time.Second)) {
 			n.networkFault.Lock()
 			n.network(ctx, rng)
 			n.networkFault.Unlock()
@@ -50,7 +51,7 @@ func (n *nemesis) run(ctx context.Context) {
 	})
 	n.wg.Go(func() {
 		rng := rand.New(rand.NewPCG(n.f.seed, 2))
-		for pause(ctx, between(rng, 4*time.Second, 10*time.Second)) {
+		for backoff.Sleep(ctx, between(rng, 4*time.Second, 10*time.Second)) {
 			n.nodes(ctx, rng)
 		}
 	})
@@ -122,9 +123,9 @@ func (n *nemesis) network(ctx context.Context, rng *rand.Rand) {
 		n.begin("flapping", "%v and %v, for %v", few, many, long)
 		for end := now() + int64(long); now() < end && ctx.Err() == nil; {
 			net.between(few, many, isCut)
-			pause(ctx, between(rng, 50*time.Millisecond, 700*time.Millisecond))
+			backoff.Sleep(ctx, between(rng, 50*time.Millisecond, 700*time.Millisecond))
 			net.between(few, many, func(l *link) { l.cut = false })
-			pause(ctx, between(rng, 50*time.Millisecond, 700*time.Millisecond))
+			backoff.Sleep(ctx, between(rng, 50*time.Millisecond, 700*time.Millisecond))
 		}
 		return
 	case 6:
@@ -137,7 +138,7 @@ func (n *nemesis) network(ctx context.Context, rng *rand.Rand) {
 			}
 		}
 	}
-	pause(ctx, long)
+	backoff.Sleep(ctx, long)
 	net.heal()
 }
 
@@ -145,7 +146,7 @@ func (n *nemesis) network(ctx context.Context, rng *rand.Rand) {
 func (n *nemesis) apart(ctx context.Context, few, many []int, long time.Duration) {
 	n.f.net.between(few, many, func(l *link) { l.cut = true })
 	c := cut{from: now(), minority: few}
-	pause(ctx, long)
+	backoff.Sleep(ctx, long)
 	c.to = now()
 	n.f.net.heal()
 	n.mu.Lock()
@@ -174,7 +175,7 @@ func (n *nemesis) nodes(ctx context.Context, rng *rand.Rand) {
 		for _, i := range few {
 			n.f.seats[i].pause(true)
 		}
-		pause(ctx, long)
+		backoff.Sleep(ctx, long)
 		for _, i := range few {
 			n.f.seats[i].pause(false)
 		}
@@ -193,14 +194,14 @@ func (n *nemesis) nodes(ctx context.Context, rng *rand.Rand) {
 		if err := one.setFull(true); err != nil {
 			n.f.crash("the disk of n%d cannot be filled: %v", one.n, err)
 		}
-		pause(ctx, long)
+		backoff.Sleep(ctx, long)
 		if err := one.setFull(false); err != nil {
 			n.f.crash("the disk of n%d cannot be freed: %v", one.n, err)
 		}
 	case 6:
 		n.begin("pause", "n%d, for %v", one.n, long)
 		one.pause(true)
-		pause(ctx, long)
+		backoff.Sleep(ctx, long)
 		one.pause(false)
 	}
 }
@@ -212,7 +213,7 @@ func (n *nemesis) down(ctx context.Context, list []int, long time.Duration) {
 		wg.Go(n.f.seats[i].kill)
 	}
 	wg.Wait()
-	pause(ctx, long)
+	backoff.Sleep(ctx, long)
 	for _, i := range list {
 		n.f.seats[i].release()
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // childEnv makes a process a node: it has a nodeConfig.
@@ -258,7 +259,7 @@ func retryLeave(ctx context.Context, leave func(context.Context) error) error {
 		switch {
 		case errors.Is(err, db.ErrNeeded) && refusals < maxRefusals:
 			refusals++
-			pause(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		case !retryable(err):
 			return err
 		}

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backoff"
 )
 
 // troubles cost a node its replicas, or its place in the database. They come in turns, each when the fleet is whole.
@@ -39,12 +41,12 @@ func (n *nemesis) trouble(ctx context.Context, rng *rand.Rand, s *seat) {
 	if t.alone {
 		n.networkFault.Lock()
 		defer n.networkFault.Unlock()
-		pause(ctx, noticeTime)
+		backoff.Sleep(ctx, noticeTime)
 	}
 	n.begin(t.kind, "n%d", s.n)
 	err := t.cause(s, ctx, rng)
 	if err == nil && t.alone {
-		pause(ctx, noticeTime)
+		backoff.Sleep(ctx, noticeTime)
 		err = n.f.until(ctx, time.Minute, "the fleet is whole again", n.whole)
 	}
 	if err != nil {
@@ -60,7 +62,7 @@ const noticeTime = 4 * time.Second
 func (s *seat) loseDisk(ctx context.Context, rng *rand.Rand) error {
 	s.kill()
 	defer s.release()
-	pause(ctx, between(rng, 100*time.Millisecond, 6*time.Second))
+	backoff.Sleep(ctx, between(rng, 100*time.Millisecond, 6*time.Second))
 	return s.disk.lose()
 }
 
@@ -70,7 +72,7 @@ func (s *seat) copyFolder(ctx context.Context) (dir string, err error) {
 	s.kill()
 	err = errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(s.disk.data())))
 	s.release()
-	pause(ctx, noticeTime)
+	backoff.Sleep(ctx, noticeTime)
 	return dir, errors.Join(err, s.f.until(ctx, time.Minute, "it serves again", s.f.allReady([]*seat{s})))
 }
 
@@ -80,10 +82,10 @@ func (s *seat) putBack(ctx context.Context, rng *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	pause(ctx, between(rng, time.Second, 3*time.Second))
+	backoff.Sleep(ctx, between(rng, time.Second, 3*time.Second))
 	s.kill()
 	defer s.release()
-	pause(ctx, noticeTime)
+	backoff.Sleep(ctx, noticeTime)
 	return errors.Join(s.disk.lose(), os.CopyFS(s.disk.data(), os.DirFS(dir)))
 }
 
@@ -117,14 +119,14 @@ func (s *seat) startCopy(ctx context.Context, _ *rand.Rand) error {
 // expel has the node removed while it is stopped. It goes on for a while, with its clients, and then joins as another.
 func (s *seat) expel(ctx context.Context, rng *rand.Rand) error {
 	s.pause(true)
-	pause(ctx, noticeTime)
+	backoff.Sleep(ctx, noticeTime)
 	neighbour := s.f.seats[s.n%nodesN+1]
 	err := s.f.until(ctx, time.Minute, "it is removed", func() bool {
 		answer, _ := neighbour.ask("remove "+string(s.f.name(s.n)), 2*patience)
 		return answer == "ok"
 	})
 	s.pause(false)
-	pause(ctx, between(rng, 2*time.Second, 6*time.Second))
+	backoff.Sleep(ctx, between(rng, 2*time.Second, 6*time.Second))
 	return errors.Join(err, s.loseDisk(ctx, rng))
 }
 
@@ -141,7 +143,7 @@ func (s *seat) breakInstallations(ctx context.Context, rng *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	var left []string // by the process that was killed
-	for kills := 0; kills < 3 && pause(ctx, 200*time.Microsecond); {
+	for kills := 0; kills < 3 && backoff.Sleep(ctx, 200*time.Microsecond); {
 		if !slices.ContainsFunc(imports(), func(f string) bool { return !slices.Contains(left, f) }) {
 			continue
 		}
@@ -150,7 +152,7 @@ func (s *seat) breakInstallations(ctx context.Context, rng *rand.Rand) error {
 		s.f.say("n%d is killed with %d snapshots unfinished", s.n, len(left))
 		other := s.f.seats[(s.n+rng.IntN(nodesN-1))%nodesN+1]
 		other.pause(true)
-		pause(ctx, noticeTime/2)
+		backoff.Sleep(ctx, noticeTime/2)
 		other.pause(false)
 		s.release()
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/mapreduce"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/freeport"
 )
 
@@ -141,10 +142,8 @@ func (l *launcher) configure() error {
 // watch shows the progress and plays the script until the job is finished.
 func (l *launcher) watch(ctx context.Context) error {
 	for {
-		select {
-		case <-ctx.Done():
+		if !backoff.Sleep(ctx, pollInterval) {
 			return context.Cause(l.running)
-		case <-time.After(pollInterval):
 		}
 		l.poll(ctx)
 		s := l.snapshot()

@@ -13,7 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/index"
 	"github.com/banyan-go/banyan/ets"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/route"
@@ -71,7 +71,7 @@ func (c *coordinator) run(ctx context.Context) error {
 		if err := c.published.Insert(progressKey, c.progress); err != nil {
 			return err
 		}
-		pace.Sleep(ctx, retryDelay)
+		backoff.Sleep(ctx, retryDelay)
 	}
 	c.progress.Phase = Failed
 	return c.published.Insert(progressKey, c.progress)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/index"
-	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/route"
@@ -85,7 +85,7 @@ func (m mapPiece) Call(w *worker, self *banyan.Self) (struct{}, error) {
 	reply := banyan.Defer[struct{}](self)
 	tables := w.tables
 	self.Go(func(ctx context.Context) error {
-		pace.Sleep(ctx, time.Until(due))
+		backoff.Sleep(ctx, time.Until(due))
 		// A reply fails only if the coordinator is gone, and the next one reads the tables.
 		if err := tables.commit(ctx, m.Piece, files, segments); err != nil {
 			_ = reply.Fail(err)

@@ -1,23 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package banyan
+package transport
 
-import "testing"
+import (
+	"testing"
+)
 
 // Work that has lasted is tried again now and then.
 func TestPace(t *testing.T) {
 	var c Pace
-	if c.lasts() {
+	if c.Lasts() {
 		t.Error("a Pace that knows nothing")
 	}
 	for range 2 {
-		c.lasted()
+		c.Lasted()
 		for i := range paceRest {
-			if !c.lasts() {
+			if !c.Lasts() {
 				t.Fatal("forgotten after", i)
 			}
 		}
-		if c.lasts() {
+		if c.Lasts() {
 			t.Error("it is never tried again")
 		}
 	}

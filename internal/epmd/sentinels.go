@@ -7,7 +7,7 @@ package epmd
 import "github.com/banyan-go/banyan/internal/sentinel"
 
 func init() {
-	sentinel.Name("dist/epmd.ErrNameTaken", ErrNameTaken)
-	sentinel.Name("dist/epmd.ErrNotFound", ErrNotFound)
-	sentinel.Name("dist/epmd.ErrProtocol", ErrProtocol)
+	sentinel.Name("internal/epmd.ErrNameTaken", ErrNameTaken)
+	sentinel.Name("internal/epmd.ErrNotFound", ErrNotFound)
+	sentinel.Name("internal/epmd.ErrProtocol", ErrProtocol)
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package members_test
+package route_test
 
 import (
 	"context"
@@ -13,12 +13,11 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/route"
-	"github.com/banyan-go/banyan/route/members"
 )
 
 // The list follows the cluster: who is there with zone and weight, who drains, stays after all, is reached through another one,
 // is not heard, and has left.
-func TestOf(t *testing.T) {
+func TestNodesFollowTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		names := []string{"a@sim", "b@sim", "c@sim"}
 		sim := banyantest.Cluster(t, banyantest.Nodes(names...), banyantest.Seed(1))
@@ -33,10 +32,7 @@ func TestOf(t *testing.T) {
 			}
 			clusters[name] = c
 		}
-		nodes, err := members.Of(clusters["a@sim"])
-		if err != nil {
-			t.Fatal(err)
-		}
+		nodes := route.Links(sim.Node("a@sim"))
 		expect := func(within time.Duration, c ...route.State) {
 			t.Helper()
 			var list []route.NodeInfo
