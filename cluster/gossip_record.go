@@ -31,7 +31,7 @@ type record struct {
 	roles    []string
 	capacity uint32
 	port     uint16 // for connections between nodes, if it is fixed
-	protocol uint8  // the version of docs/protocol.md; 0: only its hello says
+	protocol uint8  // the version of docs/internals/protocol.md; 0: only its hello says
 }
 
 const (

@@ -86,7 +86,7 @@
 //
 // There is one Raft group for system tables, and eight for other rows, which split as nodes join. With three nodes,
 // each group has three voters and tolerates one failure. With five, the system group has five voters, and the others
-// have [Options.Copies]; see docs/scaling.md. Two nodes run as one voter and one learner, because two voters would lose
+// have [Options.Copies]; see docs/operations.md. Two nodes run as one voter and one learner, because two voters would lose
 // their quorum when either stopped. If that voter is lost permanently, so are the writes that the learner had not
 // received, and an operator must run [DB.Recover].
 //
@@ -101,7 +101,7 @@
 //
 // A node can be stopped and started at any time, and all nodes may return under different names. [DB.Leave] removes a
 // running node, and [DB.Remove] a lost one. A node that drains, as under boot.Main, hands over its votes.
-// Update nodes one at a time; see docs/formats.md.
+// Update nodes one at a time; see docs/internals/formats.md.
 //
 // # Back up and restore
 //

@@ -35,7 +35,7 @@
 // # Extensions
 //
 // Banyan nodes can exchange heartbeats more often than ticks (Transport.Beat), and connect through a third node
-// (Transport.PeerVia). These extensions are never sent to Erlang nodes. See docs/protocol.md.
+// (Transport.PeerVia). These extensions are never sent to Erlang nodes. See docs/internals/protocol.md.
 //
 // # Costs
 //

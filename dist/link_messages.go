@@ -13,7 +13,7 @@ import (
 
 // What the links of two Banyan nodes say to each other beside Erlang's protocol: messages to a name that no process has. An Erlang
 // node would drop them, and gets none: they are sent only to a peer that has said that it is one of us.
-// docs/protocol.md has the list.
+// docs/internals/protocol.md has the list.
 const (
 	friendName banyan.Atom = "banyan_link"
 

@@ -18,7 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/transport"
 )
 
-// More cases of OTP's suites, in our own words; docs/otp-suites.md lists which test stands for which.
+// More cases of OTP's suites, in our own words; docs/internals/otp-suites.md lists which test stands for which.
 
 // A handshake by hand while the node is dialling the same name: the one with the greater name dials (whitebox of
 // erl_distribution_wb_SUITE, simultaneous).

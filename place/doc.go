@@ -225,7 +225,7 @@
 // A turn, a job, a workflow step, a log entry or a request with an Idempotency-Key may run several times. Each call,
 // post and job that it sends with its context takes effect once. A different message in place of an earlier one fails
 // with [ErrKeyReused], so take ids from [NewID], and name a message with [Once] if it is meant to be new. See
-// docs/exactly-once.md.
+// docs/failures.md.
 //
 // # Query and watch
 //
@@ -236,7 +236,7 @@
 // # Keep a history
 //
 // [Log] gives each entity a list of entries. [KeyLog.Append] adds an entry as part of the turn. [KeyLog.Page] and
-// [KeyLog.Follow] read the entries of one key, and [KeyLog.Consume] processes those of all keys. See docs/logs.md.
+// [KeyLog.Follow] read the entries of one key, and [KeyLog.Consume] processes those of all keys. See docs/queries.md.
 //
 // # Supervise processes across nodes
 //
@@ -251,7 +251,7 @@
 //
 // One node plans the placement, and another takes over if it dies. A child that crashes restarts on the same node, and
 // restarts are counted across all nodes. The loss of a node moves its children and does not count as a crash. A child
-// that has stopped gracefully, or through [Supervisor.Stop], stays stopped. See docs/placement.md.
+// that has stopped gracefully, or through [Supervisor.Stop], stays stopped. See docs/entities.md.
 //
 // # Handle failover
 //

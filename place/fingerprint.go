@@ -21,7 +21,7 @@ type fingerprint struct {
 	detail string // an encoded [detail] of up to maxDetail bytes, or "" from an earlier release
 }
 
-// detail recognizes a repeat that another build has sent. It is stored: see docs/formats.md.
+// detail recognizes a repeat that another build has sent. It is stored: see docs/internals/formats.md.
 type detail struct {
 	// request is the digest of the client's request, or "".
 	request string

@@ -209,7 +209,7 @@ func (f *format) noteSize(name string, state savedState, size int) {
 	}
 	if f.d.name == runKind {
 		log.Warn("workflow run has large values", "name", name, "bytes", size,
-			"remedy", "each step encodes its input and unread signals again; pass a reference instead: see docs/large-values.md")
+			"remedy", "each step encodes its input and unread signals again; pass a reference instead: see docs/entities.md")
 		return
 	}
 	log.Warn("saved state is large", "name", name, "bytes", size,

@@ -43,7 +43,7 @@
 //
 //	n, err := banyan.Call(ctx, sockets.Of(id), Command{Text: "reboot"})
 //
-// docs/connections.md is the guide.
+// docs/live.md is the guide.
 //
 // # Guarantees
 //

@@ -274,7 +274,7 @@ func init() {
 	banyan.RegisterCast[outcome]("%outcome")
 }
 
-// The job is that of docs/connections.md.
+// The job is that of docs/live.md.
 func TestCommandExpiresOffline(t *testing.T) {
 	job := place.Jobs("command", func(ctx context.Context, key string) error {
 		_, err := banyan.Call(ctx, sessions.Of(key), identify{})

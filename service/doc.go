@@ -149,7 +149,7 @@
 // # Embed a node, or call one
 //
 // [Open] starts a node in a program that has its own server. [Dial] connects a program that is not a member of the
-// cluster. See docs/embedding.md.
+// cluster. See docs/service.md.
 //
 // # Work with Elixir
 //

@@ -13,7 +13,7 @@ import (
 )
 
 // A proxy saves a hop if it sends a request to the node that holds its entity. It learns where that is from two
-// response headers, which it asks for with routeHeader: see docs/proxy.md.
+// response headers, which it asks for with routeHeader: see docs/deployment.md.
 const (
 	routeHeader  = "Banyan-Route"
 	nodeHeader   = "Banyan-Node"   // the id of the node that responds

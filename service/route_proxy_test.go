@@ -58,7 +58,7 @@ func TestHAProxyRoutesToTheHolder(t *testing.T) {
 	harness.Check(t, errors.Join(start(0), start(1), start(2), cluster.Ready(t.Context())))
 	p := proxy{t: t, cluster: cluster}
 	p.addr, err = cluster.StartProxy(t.Context(),
-		harness.Proxy{Program: haproxy, Page: "../docs/proxy.md", AdminPorts: adminPorts, Connections: 100})
+		harness.Proxy{Program: haproxy, Page: "../docs/deployment.md", AdminPorts: adminPorts, Connections: 100})
 	harness.Check(t, err)
 
 	keys := p.learn(3)

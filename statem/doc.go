@@ -57,7 +57,7 @@
 //
 // Package place saves the state of an embedded Machine like an exported field. A handler, Enter and the inserted events
 // are one turn, and an error of any of them rolls it back. Timeouts are stored as reminders, so their messages must be
-// registered. docs/machines.md has the rules.
+// registered. docs/servers.md has the rules.
 //
 // # Concurrency
 //

@@ -83,7 +83,7 @@
 // # Debug
 //
 // A run that cannot continue safely is [Parked], and the Problem field of its [Info] explains why. [Find] lists
-// runs. "banyan workflow" and the observer also show their attempts and values: see docs/debugging-runs.md. A run
+// runs. "banyan workflow" and the observer also show their attempts and values: see docs/workflows.md. A run
 // is an entity of the kind "banyan_workflow", and a job of the type "workflow/NAME" calls its function.
-// docs/rules/workflows.md has the rules for deploys, and docs/limits.md the limits.
+// docs/workflows.md has the rules for deploys, and docs/limits.md the limits.
 package workflow

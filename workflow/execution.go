@@ -130,7 +130,7 @@ func (x *execution) end(complete commit) error {
 	err := x.journal.end(x.conclusion(h, complete))
 	if errors.Is(err, place.ErrStateTooLarge) { // a repeat of the job would get no further
 		err = x.journal.park("the progress of the run cannot be stored, because too much has changed at once: " +
-			"use fewer parallel steps, or smaller values (see docs/large-values.md)")
+			"use fewer parallel steps, or smaller values (see docs/entities.md)")
 		return placeHooks.RetryAfter(err, jobRetry)
 	}
 	if err != nil {

@@ -185,7 +185,7 @@ func checkResult(done bool, result json.RawMessage) error {
 		return errors.New("a step that is not done has no result")
 	case len(result) > maxValue:
 		return codec.TooLarge(fmt.Sprintf("the result has %d bytes, and the limit is %d: store it elsewhere, and pass a "+
-			"reference, as docs/large-values.md shows", len(result), maxValue))
+			"reference, as docs/entities.md shows", len(result), maxValue))
 	case !json.Valid(result):
 		return errors.New(`the result is not JSON: write a string as "text", with the quotes`)
 	}

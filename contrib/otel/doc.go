@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package otel traces a Banyan service with OpenTelemetry. docs/tracing.md is the guide.
+// Package otel traces a Banyan service with OpenTelemetry. docs/service.md is the guide.
 //
 //	service.Main("shop", carts, service.HTTP(routes), otel.Tracing())
 //

@@ -204,7 +204,7 @@ func TestRecipes(t *testing.T) {
 	s := pgtest.New(t, "wal_level=logical")
 	c := conformance.Start(t, at(s.URL), 1)
 	deposit(t, c, 0, 5, 5)
-	page, err := os.ReadFile("../../docs/postgres-operations.md")
+	page, err := os.ReadFile("../../docs/postgres.md")
 	check(t, err)
 	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		for statement := range strings.Lines(block[1]) {

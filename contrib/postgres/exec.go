@@ -26,7 +26,7 @@ import (
 // errors.ErrUnsupported: see [Stub].
 //
 // If the server rejects the statement, the turn fails with an error for [ServerError], and the process restarts from
-// its stored state. docs/postgres-tables.md is the guide.
+// its stored state. docs/postgres.md is the guide.
 func Exec(self *banyan.Self, sql string, args ...any) error {
 	var r usersql.Request
 	stubbed, hasStub := stubs.Load(self.Node())

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Command chargers controls electric-vehicle chargers, which connect to any node by TCP. Each charger is a saved state
-// machine, and each connection is a process. docs/connections.md explains it.
+// machine, and each connection is a process. docs/live.md explains it.
 //
 //	go run ./examples/20-chargers
 //	nc 127.0.0.1 9000                                # then type: c1 0

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package codec encodes the values that packages place and db store for users. A value reads back equal, or its type is
-// refused with the path of the field. docs/formats.md specifies the format, and ADR 032 gives the reasons.
+// refused with the path of the field. docs/internals/formats.md specifies the format, and ADR 032 gives the reasons.
 //
 // The parts, from the bottom up:
 //

@@ -17,8 +17,8 @@ import (
 const MaxRow = 4 << 20
 
 const (
-	remedyReference = "store it elsewhere, and pass a reference, as docs/large-values.md shows"
-	remedyState     = "keep large collections in a place.Map, and store other large values as docs/large-values.md shows"
+	remedyReference = "store it elsewhere, and pass a reference, as docs/entities.md shows"
+	remedyState     = "keep large collections in a place.Map, and store other large values as docs/entities.md shows"
 )
 
 var errLimit = errors.New("the encoding exceeds its limit")

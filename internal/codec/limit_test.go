@@ -70,7 +70,7 @@ func TestLimitStopsMessage(t *testing.T) {
 			wantRefused(t, testLimit, func() error {
 				_, err := marshalWithin(v, Limit{Bytes: testLimit, What: "the post", OrTerm: orTerm})
 				return err
-			}, "the post (codec.bulky) is too large", "largest field is "+field, "docs/large-values.md")
+			}, "the post (codec.bulky) is too large", "largest field is "+field, "docs/entities.md")
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestLimitStopsStateAndRollback(t *testing.T) {
 				_, _, err := tr.Capture(limited(testLimit), false)
 				equal(t, tr.RollBack(), nil)
 				return err
-			}, "the state is too large", "largest field is "+field, "docs/large-values.md")
+			}, "the state is too large", "largest field is "+field, "docs/entities.md")
 			equal(t, tr.Changed(), false)
 		}
 	}
@@ -127,7 +127,7 @@ func TestLimitStopsElement(t *testing.T) {
 			state.Pages.set(7, slices.Repeat([]string{line}, lines))
 			_, _, err := tr.Capture(limited(testLimit), false)
 			return err
-		}, "field Pages[7]: the element is too large", "docs/large-values.md")
+		}, "field Pages[7]: the element is too large", "docs/entities.md")
 		equal(t, tr.RollBack(), nil)
 	}
 }

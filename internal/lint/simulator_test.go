@@ -45,7 +45,7 @@ func TestSimulatorIsComplete(t *testing.T) {
 	for _, name := range listed {
 		switch {
 		case !used[name] && exempt[name] == "":
-			t.Errorf("the simulator does not use %s.\n\tFix: generate it (see docs/simulator.md), or add it to %s with the reason.", name, exemptions)
+			t.Errorf("the simulator does not use %s.\n\tFix: generate it (see docs/internals/simulator.md), or add it to %s with the reason.", name, exemptions)
 		case used[name] && exempt[name] != "":
 			t.Errorf("the simulator uses %s.\n\tFix: remove it from %s.", name, exemptions)
 		}

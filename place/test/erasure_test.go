@@ -154,7 +154,7 @@ func TestEntityExistsInTheTurnThatCreatesIt(t *testing.T) {
 	}, machines)
 }
 
-// TestErasureFollowsTheManual puts a text into each place that docs/erasure.md lists, and checks when it leaves.
+// TestErasureFollowsTheManual puts a text into each place that docs/backups.md lists, and checks when it leaves.
 func TestErasureFollowsTheManual(t *testing.T) {
 	needs.Time(t)
 	const key = "<key>"

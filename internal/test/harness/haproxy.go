@@ -14,7 +14,7 @@ import (
 // Proxy describes an HAProxy in front of a cluster of three nodes.
 type Proxy struct {
 	Program     string
-	Page        string // the path of docs/proxy.md
+	Page        string // the path of docs/deployment.md
 	AdminPorts  []int  // of the nodes
 	Connections int    // without a limit, HAProxy sizes its tables by that of open files, which may be huge
 	Options     string // further lines for the backend

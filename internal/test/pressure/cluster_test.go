@@ -65,7 +65,7 @@ func (c *cluster) start(n *harness.Node) {
 
 // startProxy puts HAProxy in front of the nodes. It opens a new connection for each request.
 func (c *cluster) startProxy(clients int) {
-	p := harness.Proxy{Program: needs.HAProxy(c.t), Page: "../../../docs/proxy.md", Connections: clients + 100,
+	p := harness.Proxy{Program: needs.HAProxy(c.t), Page: "../../../docs/deployment.md", Connections: clients + 100,
 		Options: "    option http-server-close\n"}
 	for _, n := range c.Nodes {
 		p.AdminPorts = append(p.AdminPorts, c.admin[n])

@@ -33,7 +33,7 @@ type watchers struct {
 
 func init() { banyan.RegisterType[watchers]("{}") }
 
-// What docs/erlangers.md shows does what it says: a process here, of a few lines, learns why a queue's process ended.
+// What docs/erlang.md shows does what it says: a process here, of a few lines, learns why a queue's process ended.
 func testWatch(t *testing.T, c *client) {
 	q := c.declare(t, "watched", true)
 	type end struct{ reason, err error }
@@ -79,7 +79,7 @@ func terms(reason error) any {
 
 // The document shows the function that is tested.
 func TestDocumentShowsWatchQueue(t *testing.T) {
-	document, err := os.ReadFile("../../../docs/erlangers.md")
+	document, err := os.ReadFile("../../../docs/erlang.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +90,6 @@ func TestDocumentShowsWatchQueue(t *testing.T) {
 	_, rest, _ := strings.Cut(string(document), "```go\n")
 	shown, _, ok := strings.Cut(rest, "```")
 	if !ok || !strings.Contains(string(source), shown) {
-		t.Errorf("docs/erlangers.md does not show watchQueue as watch_test.go has it:\n%s", shown)
+		t.Errorf("docs/erlang.md does not show watchQueue as watch_test.go has it:\n%s", shown)
 	}
 }

@@ -224,7 +224,7 @@ func (a *analysis) restoreRepeats(first, second *execution) bool {
 		if r.cluster { // it has all but the states that are not in the database, or not yet
 			return !traitsOf(first.process).durable && r.lost.overlaps(first.period.from, second.period.from)
 		}
-		// docs/repair.md: a turn that happens again repeats its posts.
+		// docs/backups.md: a turn that happens again repeats its posts.
 		happensAgain := func(op *Op) bool {
 			return op.Do == Remind || op.Do == Call && op != first.op && a.undoneCall(op, r)
 		}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package simulator runs generated programs on a simulated cluster, with faults and an operator, and checks the
-// promises of the manual. docs/simulator.md explains how to use and extend it.
+// promises of the manual. docs/internals/simulator.md explains how to use and extend it.
 //
 //	go test ./internal/test/simulator -run Search -for 10m -timeout 0
 //

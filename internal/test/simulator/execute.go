@@ -177,7 +177,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 }
 
 // crowdedByHangs reports whether half of the default Concurrency of e's type is taken by hung executions on the node.
-// If all of it were taken forever, the node could run no more jobs of the type, as docs/rules/jobs.md says.
+// If all of it were taken forever, the node could run no more jobs of the type, as docs/jobs.md says.
 func (n *node) crowdedByHangs(e *execution) bool {
 	w := n.w
 	w.mu.Lock()

@@ -248,7 +248,7 @@ func (w *world) checkRunIsBusy(r *run) {
 	}
 }
 
-// remedyRuns does what docs/rules/workflows.md advises: it retries parked runs, and cancels those that cannot succeed.
+// remedyRuns does what docs/workflows.md advises: it retries parked runs, and cancels those that cannot succeed.
 func (o operator) remedyRuns() {
 	if o.refreshRuns() != nil {
 		return

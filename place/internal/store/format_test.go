@@ -87,7 +87,7 @@ func compareStored(t *testing.T, got, name string) {
 	}
 }
 
-// storedRows prints the frames of a backup. docs/formats.md describes them.
+// storedRows prints the frames of a backup. docs/internals/formats.md describes them.
 func storedRows(t *testing.T, d *DB) string {
 	var backup bytes.Buffer
 	must(t, d.db.Backup(t.Context(), &backup))

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package gateway is one process on each node, through which Erlang and Elixir use the service.
-// docs/protocol.md describes its messages, and ADR 040 the reasons.
+// docs/internals/protocol.md describes its messages, and ADR 040 the reasons.
 //
 //	request.go          turns a term into something to run
 //	result.go           turns the outcome into a term

@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command tracing compiles the Go blocks of docs/tracing.md.
+// Command tracing compiles the Go blocks of docs/service.md.
 package main
