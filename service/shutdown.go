@@ -15,8 +15,8 @@ import (
 )
 
 // proxyNoticeTime is how long a node behind a proxy keeps serving after it has begun to fail its readiness check. The
-// configuration in docs/deployment.md needs three checks, 300 ms apart. If the node stopped sooner, the proxy could send a
-// request on a connection that is being closed, or to the next process while that is starting.
+// configuration in docs/deployment.md needs three checks, 300 ms apart. If the node stopped sooner, the proxy could
+// send a request on a connection that is being closed, or to the next process while that is starting.
 const proxyNoticeTime = 1200 * time.Millisecond
 
 var errDrainTimedOut = errors.New("the drain has not finished in time, so calls may have failed: raise -drain, or shorten long handlers")

@@ -7,5 +7,6 @@
 // the term at one offset. Code that reads the message as a generic term, or skips an unknown field, ignores them.
 // A message that needs none is sent unchanged.
 //
-// Package etf decides which hints a value needs, and package dist sends them. docs/internals/protocol.md has the format.
+// Package etf decides which hints a value needs, and package dist sends them. docs/internals/protocol.md has the
+// format.
 package hint

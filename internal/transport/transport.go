@@ -51,7 +51,8 @@ type Flusher interface {
 
 // Friend is what a Peer may have that does more with another Banyan node than Erlang's protocol knows of.
 type Friend interface {
-	// Agreed: the node at the other end has said that it is a Banyan node, of this version of docs/internals/protocol.md.
+	// Agreed: the node at the other end has said that it is a Banyan node, of this version of
+	// docs/internals/protocol.md.
 	Agreed(version int)
 }
 

@@ -43,8 +43,8 @@ func (o operator) restoreLater(a *Action, cluster bool, restoreFrom func([]byte,
 	})
 }
 
-// restoreKeys restores all accounts, as docs/backups.md advises for keys that have called each other. An even N restores
-// their reminders too.
+// restoreKeys restores all accounts, as docs/backups.md advises for keys that have called each other. An even N
+// restores their reminders too.
 func (o operator) restoreKeys(a *Action) error {
 	return o.restoreLater(a, false, func(backup []byte, r *restore) (failed error) {
 		reminders := a.N%2 == 0
