@@ -99,6 +99,8 @@ func Idle(after time.Duration) Option { return option{"Idle", func(d *declaratio
 //
 // For a saved kind the number is stored, and [Start] fails on a node that declares a different one. Use
 // [Remote.Reshard] to raise the number while the service runs.
+//
+// Keys are hashed to shards, so a common prefix does not put entities on the same node.
 func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.shards = n }} }
 
 const (

@@ -63,6 +63,8 @@ type index struct {
 // [Kind.Peek] returns. Until it is complete, queries fail with [ErrIndexIncomplete]. The same happens if
 // a new build changes what the function returns, as far as a sample of the stored states shows. If the change affects
 // only a few of many entities, give the index a new name.
+//
+// The rows of an index that you remove stay until each entity is next written or deleted.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
 	x.function = indexing.FunctionName(reflect.ValueOf(of))

@@ -62,6 +62,8 @@ type LogOption struct {
 
 // Keep applies to a [Log]. It sets the retention period: an entry is deleted in the background once it is older
 // than d and all consumers have processed it. By default, entries are kept as long as their entity exists.
+//
+// The deletion follows within an hour. If the program stops declaring the log, its entries stay with their entity.
 func Keep(d time.Duration) LogOption { return LogOption{keep: d} }
 
 // Order is the order in which [KeyLog.Page] returns entries.

@@ -51,6 +51,9 @@ func (c *consumer) placed() *declaration { return c.d }
 //
 // Progress is stored under name. A consumer with a new name starts from the oldest entry, so [Start] rejects a
 // rename: see [Retire].
+//
+// A consumer is not notified when an entry expires or its entity is deleted. Edits name their entry by its cursor,
+// which changes if a restore repeats the turn, so a sink that applies edits must store the cursor of each repeat.
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
 	var sends atomic.Bool // run has sent something without a key
 	return &consumer{declare(name, nil), k.l, func(ctx context.Context, r reader, entries []store.LogEntry) error {

@@ -156,6 +156,9 @@ const lastPrefix = "last:"
 
 // Last returns a cursor that makes [KeyLog.Follow] start with the n most recent entries. n must be between 0 and
 // 1,000. With Last(0), Follow yields only new entries.
+//
+// A client has no cursor until its first entry, so it can miss entries if it reconnects before then. To rule that
+// out, read a [KeyLog.Page] first, and follow from its newest cursor, or from "" if it is empty.
 func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 
 // Follow returns an iterator over the log of the entity with the given key. It yields the entries after cursor,

@@ -25,6 +25,9 @@ import (
 // type of a field from a plain map to a Map: its elements move to rows as the entity is written.
 //
 // Like the rest of the state, a Map must be used only by its own process.
+//
+// A turn may change about 4 MiB of elements, or any amount if it changes at least a quarter of them. A build that
+// has a plain map instead can read the elements, and can write the state if the whole map fits into one commit.
 type Map[K comparable, V any] struct {
 	_ [0]K // package codec finds the types here
 	_ [0]V

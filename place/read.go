@@ -28,6 +28,9 @@ import (
 //
 // Like Keys, Count, Watch and indexes, Peek requires a kind that is stored in the database and whose state is a
 // pointer. Otherwise it returns an error that matches [errors.ErrUnsupported].
+//
+// Peek calls a Restore method on a zero value, so a [Snapshotter] must set its defaults there. With [SavedEvery]
+// and [SavedOnMove], the stored state lags behind the running entity.
 func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, err error) {
 	r, err := k.reader(ctx)
 	if err == nil {

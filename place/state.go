@@ -88,8 +88,12 @@ func (s saving) lazy() bool { return s == onTime || s == onMove }
 // deadline, and takes effect once.
 //
 // To preserve message order, a blocking call from a handler first waits for earlier turns to commit, and sends the
-// casts that this turn has made so far. Neither those casts nor the call can be rolled back. Nor can timers,
-// changes to fields that are not saved, or I/O that the handler performs itself.
+// casts that this turn has made so far. Neither those casts nor the call can be rolled back. Nor can changes to
+// fields that are not saved, or I/O that the handler performs itself. A timer that the handler starts does not fire
+// before the commit. A rollback stops it, and resumes a timer that the handler has stopped.
+//
+// If a turn answers a deferred call and then calls the process that made it, the new call times out, because the
+// reply waits for the commit. Send a cast instead.
 //
 // A message can promise not to change the state by having a method ReadOnly() bool that returns true. Its turn
 // then skips encoding the state. This also applies to [Saved]. Package servicetest fails any test in which such a
@@ -103,6 +107,10 @@ func Transactional(store ...Store) Option { return saved("Transactional", transa
 // The reply, whether deferred or not, and the next message wait for the commit. Casts do not wait. The state that
 // the constructor returns is saved with the first message, unless it is empty. Changes made by Terminate are not
 // saved.
+//
+// After a crash, the callers of calls in progress get a [banyan.ProcessError], and cannot know whether their change
+// was committed. A kind can change to Transactional at any time, unless a handler relies on saving changes while it
+// returns an error.
 func Saved(store ...Store) Option { return saved("Saved", onChange, 0, store) }
 
 // SavedEvery applies to [Entities], [Singleton] and [Child]. It saves the state in the background, no later than
@@ -128,6 +136,9 @@ func SavedOnMove(store ...Store) Option { return saved("SavedOnMove", onMove, 0,
 //
 // Turns are not rolled back, and calls are not resent. The process cannot use reminders, [Once], [Job.Add], indexes
 // or logs, and cannot receive posts. A state that an earlier build has stored is neither read nor deleted.
+//
+// A kind can gain or lose Unsaved in a rolling update, during which each entity follows the declaration of its
+// node. So rely on the state, and add posts, jobs or Once, only after all nodes save it.
 func Unsaved() Option { return saved("Unsaved", unsaved, 0, nil) }
 
 func saved(name string, when saving, every time.Duration, stores []Store) Option {

@@ -24,6 +24,8 @@ import (
 //		}
 //		return err
 //	}
+//
+// To migrate a field in the elements of a [Map], read the old form into a second Map, and Set each element.
 func ReadFields(data []byte, old any) error {
 	t, err := codec.StateType(reflect.TypeOf(old))
 	if v := reflect.ValueOf(old); err == nil && v.IsNil() {
