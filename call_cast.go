@@ -18,6 +18,7 @@ import (
 // buffer of the link to its node. ctx bounds the wait for room in that buffer; a sender of far more than the receiver
 // handles is held back for moments. A full mailbox is [ErrMailboxFull], on another node after one round trip: what was
 // accepted until then is queued beyond the limit.
+// A cast from an Erlang node, or from a release without flow control, is dropped at a full mailbox instead.
 // The note is copied if somebody could still change it.
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	rec := castRecord[S, M]()

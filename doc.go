@@ -35,6 +35,9 @@
 // compiler therefore checks that the target handles the message, and infers the type of the reply. All other messages,
 // such as [Down], [Exit], timer messages and terms from Erlang, go to the server's Info method.
 //
+// A value whose type has a method Immutable() is shared within a node, and not copied. It may hold functions and
+// channels, and what it refers to does not count toward the limit of a mailbox.
+//
 // # Concurrency
 //
 //   - All functions, and the methods of Node, Ref, Later and Timer, are safe for concurrent use.

@@ -93,6 +93,11 @@ func wireInterfaces() []reflect.Type {
 // It panics when two types of one server have the same name (tuples: and number of fields); call it at start-up.
 // A field that cannot be encoded, such as an unexported one, fails each call to another node or to a placed
 // process.
+// Values in interfaces are checked only when they cross nodes.
+//
+// A build refuses a message in which a field seems renamed: a call fails with [ErrNotUnderstood], a reply with
+// [ErrReplyLost], and a cast is logged and dropped. To detect the rename of a field with omitempty, the sender needs
+// that tag in the same struct, and protocol version 10.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
 	register(callRecord[S, R, Q](), name)
 }

@@ -19,6 +19,7 @@ var errNoParent = errors.New("Linked and Monitored need a process that spawns: p
 
 // Terminator is what a server's state may have to clean up. Terminate is called in the process, with the exit reason,
 // whenever the process ends by itself, by an error or panic, or by an exit signal; not after a kill.
+// Unlike in OTP, the server need not trap exits. After a panic, the state may be half updated.
 type Terminator interface {
 	Terminate(self *Self, reason error)
 }

@@ -46,6 +46,7 @@ func (p *Self) Every(d time.Duration, m any) *Timer {
 
 // CastAfter casts m to the process itself after d: self-addressed work, checked by the compiler. It copies m
 // before it returns, and panics if it cannot, or if self is not a server with the state S.
+// In an entity, register m with [RegisterCast], or a pending cast cannot follow the entity to another node.
 func CastAfter[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 	rec := castRecord[S, M]()
 	return castAfter(self, d, rec, pack(&rec.msg, m))

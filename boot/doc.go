@@ -9,7 +9,7 @@
 //
 //	func main() {
 //		boot.Main(func(self *banyan.Self) error {
-//			fmt.Println("connected to", self.Node().Nodes())
+//			fmt.Println("the cluster has", cluster.Nodes(self.Node()))
 //			return nil
 //		})
 //	}

@@ -114,6 +114,7 @@ func (g Group[S]) resolve(ctx context.Context, which func(*entry) []banyan.PID) 
 
 // Any is one member, chosen anew at each send: one of this node if there are any, else one of another. It is OTP's
 // pg2:get_closest_pid. ErrEmpty, which is banyan.ErrNoProcess and banyan.ErrNotDelivered, if there is none.
+// Other nodes learn of a join a moment later, so a call right after it can find the group empty.
 func (g Group[S]) Any() banyan.Dest[S] { return anyOf[S]{g} }
 
 type anyOf[S any] struct{ g Group[S] }

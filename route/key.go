@@ -17,6 +17,7 @@ import (
 // Over the [Workers] of a pool, a key belongs to a slot, and follows its worker to another node. Casts then ignore
 // Bound, so those of one sender and key are handled in order, unless the worker crashes or is lost. If it is full or is
 // stopping without a successor, the cast fails, and does not go to another worker.
+// The errors are banyan.ErrMailboxFull and [ErrNoTarget]. With a [Locality], casts are not kept in order.
 func (r *Router[S]) Key(key string) banyan.Via[S] { return keyed[S]{r, balance.Hash(key)} }
 
 type keyed[S any] struct {

@@ -24,6 +24,8 @@ const (
 	Weighted = Policy(balance.Weighted)
 	// LeastLoaded takes the target with the fewest unanswered and queued messages. If calls take much longer than a
 	// round trip, it asks the targets' nodes before each call, and so sees the messages of all other senders.
+	// It asks up to eight nodes, and avoids one that does not answer. It does not ask for a cast, a key or an Erlang
+	// server, if calls average under 2 ms or ten round trips, or if it has four unanswered calls at the best target.
 	LeastLoaded = Policy(balance.LeastLoaded)
 	// TwoChoices takes the better of two at random: fewer messages out, faster answers.
 	TwoChoices = Policy(balance.TwoChoices)

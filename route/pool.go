@@ -39,7 +39,7 @@ const (
 	Zone
 )
 
-// PoolOption changes a pool: Spread, Where, Over, Intensity, Backoff, Pace, Patience, StartTimeout, OnMove.
+// PoolOption changes a pool: Spread, Where, Intensity, Backoff, Pace, Patience, StartTimeout, OnMove.
 type PoolOption interface{ pool(*poolConfig) }
 
 type poolConfig struct {
@@ -90,6 +90,9 @@ func Pace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { 
 // Patience is how long a worker may take, when the pool stops, for each queued message, for its deferred replies, and
 // for Terminate; 5 s by default. Then it is killed. In a drain, it is the time for deferred replies. The pool's exit
 // waits for the workers. banyan.Node.Stop may kill them sooner.
+//
+// A moving worker that owes deferred replies handles its own queue, and gives them while its successor serves. In
+// banyan.Node.Stop, it has a quarter of the remaining time for that.
 func Patience(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.patience = d }) }
 
 // Moved tells that a worker's slot has another process now. It is an event of a pool: see OnMove and Follow.
@@ -114,6 +117,8 @@ func OnMove(f func(Moved)) PoolOption { return poolOption(func(c *poolConfig) { 
 //
 // Any number of nodes may supervise the pool, and it is one pool of size workers. It stops when the last of those
 // supervisors stops it. If that node is lost, drains or stops instead, any node that has called Pool takes over.
+// While no supervisor is left, workers restart with a backoff. The name identifies the pool in the whole cluster: for
+// a separate pool on each node, include the node's name.
 func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, error), size int, opts ...PoolOption) supervisor.Spec {
 	Register(name, start)
 	c := poolConfig{
@@ -152,6 +157,7 @@ func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, erro
 
 // StartTimeout is how long the constructor of a worker may take. The pool starts one worker at a time, and waits for it.
 // By default the limit is 30 s on other nodes, and there is none on the pool's own.
+// If the pool waits 5 s longer than that, a node that leaves stops waiting, and its workers handle their own queues.
 func StartTimeout(d time.Duration) PoolOption {
 	return poolOption(func(c *poolConfig) { c.startTimeout = max(d, 0) })
 }

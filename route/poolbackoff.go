@@ -17,6 +17,7 @@ import (
 // These restarts do not count toward [Intensity], so they neither stop the pool nor exclude a node. A worker that
 // is lost with its node is replaced immediately. The initial start is not retried: if it fails, the pool fails to
 // start.
+// [Explain] shows the last error and the time until the next attempt.
 func Backoff(first, longest time.Duration) PoolOption {
 	return poolOption(func(c *poolConfig) { c.backoff = &restart.Backoff{First: first, Longest: longest} })
 }

@@ -57,7 +57,37 @@
 //
 // Package place saves the state of an embedded Machine like an exported field. A handler, Enter and the inserted events
 // are one turn, and an error of any of them rolls it back. Timeouts are stored as reminders, so their messages must be
-// registered. docs/servers.md has the rules.
+// registered.
+//
+//   - With place.Saved, the error of a call's handler rolls nothing back, so its transition applies. With SavedEvery
+//     and SavedOnMove, an error of Enter or of an inserted event is a crash, except in the first state.
+//   - Only an entity has reminders, and not with SavedEvery or SavedOnMove. In any other saved machine, a timeout fails
+//     its turn with place.ErrNoReminders.
+//   - A timeout of zero is a reminder too, so messages in the mailbox come first. A change of state does not cancel a
+//     timeout that has become a dead letter.
+//   - All events that a step inserts run before the postponed ones that it releases, which each get their own turn.
+//   - If "banyan entity set" changes the state, it cancels the state and event timeouts, and does not call Enter.
+//
+// If the Machine is tagged place:"-", its timeouts are timers that stop with the process. If it has no tag and the type
+// has a Snapshot method, a timeout fails its turn. In both cases, Enter is called at each start. To convert such a
+// type, remove the method or the tag, and let Restore call Next. Converted entities have no timeout running.
+//
+// # Postponed messages of an entity
+//
+// What the handler did before Postpone commits. It runs again after each change of state, repeat or move: its calls
+// then get the outcomes of the earlier runs, but its posts and jobs are added each time. The entity stays awake
+// meanwhile. After a move or a crash, postponed messages arrive like new ones, so others may come first.
+//
+//   - A call waits, also through a move. After its timeout it is dropped, and can be repeated with the same key.
+//   - A post stays in its sender's outbox, uses no attempts, and holds back that sender's later posts to the entity.
+//     The replies of an entity's jobs have one sender, and so have all posts from outside a handler. A named post may
+//     still be handled after it is canceled or replaced.
+//   - A stored cast stays in the outbox too, and keeps its order among casts. Later casts and calls go ahead.
+//   - Any other cast moves with its entity, and is lost if the node crashes.
+//   - A timeout, a reminder or an inserted event is stored. An inserted event must therefore be registered.
+//
+// A deletion drops the inserted events and the casts that are still postponed. The casts that it releases, and all
+// postponed calls, posts and stored casts, start a new entity.
 //
 // # Concurrency
 //

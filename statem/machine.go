@@ -27,6 +27,9 @@ func (tooMany) Is(target error) bool { return target == banyan.ErrMailboxFull }
 // on Repeat. from is the state before (at the start, and on Repeat, the same one). Enter may set time-outs, send and stop;
 // it may not change the state, postpone or insert. An error ends the machine; in an entity it is the error of the
 // message. OTP: state enter calls.
+//
+// An entity enters its first state once, with the first message that writes; a singleton or a child of a tree, when it
+// first starts. An entity that was stored before its type had a Machine or Enter counts as having entered: use Repeat.
 type Enterer[St comparable] interface {
 	Enter(self *banyan.Self, from St) error
 }
@@ -37,6 +40,7 @@ type Enterer[St comparable] interface {
 //
 // In JSON and in a message, a Machine is a field "Machine" with its state. A copy has only that state. A handler that
 // assigns another Machine has the effect of Next.
+// It keeps the named timeouts, and cannot call Postpone afterward. In Enter, another state is [ErrMisplaced].
 type Machine[St comparable] struct {
 	visible[St] // first: see typereg.MachineState
 
@@ -75,6 +79,7 @@ type options struct{ limits banyan.Limits }
 // Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it a call is
 // answered ErrTooManyPostponed, and a cast or plain message is dropped, with one log record. Calls whose callers
 // have given up make room.
+// In an entity, a post, a stored cast, a reminder or an inserted event also fails with ErrTooManyPostponed.
 func Postponed(l banyan.Limits) Option { return func(o *options) { o.limits = l } }
 
 // In gives a machine that begins in a state, to be embedded.
@@ -104,6 +109,7 @@ func (m *Machine[St]) State() St {
 // Next sets the state that the machine goes to when the handler has returned. If that is another one, it is entered,
 // postponed events are tried again, and the state time-out is cancelled. In a constructor, and in the Restore method of
 // an entity, it sets the state at once. OTP: next_state.
+// A reply shows the new state, but is made before Enter runs. In Terminate of an entity, Next has no effect.
 func (m *Machine[St]) Next(s St) {
 	switch e := m.engine(); {
 	case e.phase == entering:
@@ -135,7 +141,7 @@ func (m *Machine[St]) CancelStateTimeout() { m.cancel(timerKey{kind: stateTimer}
 // CancelEventTimeout cancels the event time-out that the same handler has set; any event does so too.
 func (m *Machine[St]) CancelEventTimeout() { m.cancel(timerKey{kind: eventTimer}) }
 
-// CancelTimeout cancels the time-out of that name, if it runs.
+// CancelTimeout cancels the time-out of that name, if it runs. In an entity, place.Cancel does not cancel it.
 func (m *Machine[St]) CancelTimeout(name string) { m.cancel(timerKey{namedTimer, name}) }
 
 func (m *Machine[St]) cancel(k timerKey) {

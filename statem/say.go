@@ -21,6 +21,9 @@ func StateTimeout[S embeds, M banyan.Note[S]](s S, d time.Duration, m M) {
 
 // EventTimeout has a note handled after d, unless any other event comes before: for machines that are to act when nothing
 // happens. OTP: event time-out.
+//
+// In an entity, a call that is read-only, repeated or rolled back does not cancel it. Nor does a postponed message that
+// arrives again after a move or a crash.
 func EventTimeout[S embeds, M banyan.Note[S]](s S, d time.Duration, m M) {
 	say[S](s, timerKey{kind: eventTimer}, setTimer, d, m)
 }

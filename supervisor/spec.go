@@ -252,6 +252,9 @@ func Process(id string, run func(*banyan.Self) error, opts ...ChildOption) Spec 
 // banyan.RegisterSpawn). Each start tries the nodes in order and takes the first that works, so that a child whose node is
 // lost comes back on the next. In a partition the old one may still be running: use package place if that matters.
 // The option banyan.Name names the child on the node where it runs; [Which] returns its current PID.
+//
+// A node that neither answers nor refuses connections delays each start by several seconds. A node that stops
+// gracefully shuts the child down, so use [Permanent], not [Transient], for a child that must move during a deploy.
 func WorkerAt(id string, nodes []banyan.Atom, constructor string, opts ...ChildOption) Spec {
 	c := newConfig(id, KindWorker, opts)
 	nodes = append([]banyan.Atom(nil), nodes...)
