@@ -89,7 +89,7 @@
 //
 // # Costs
 //
-// A message is encoded once, sent once to each node that has subscribers, and decoded by each subscriber. The first
+// A message is encoded once, sent once to each node that has subscribers, and copied for each subscriber. The first
 // subscriber of a topic on a node, the last one to close, and each join and leave send one small update to every node
 // that uses this package. A node that has published to the topic answers the first subscriber with one. Each node
 // stores all members. Nothing is sent or scheduled while idle.

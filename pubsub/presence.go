@@ -42,6 +42,7 @@ type Member[M any] struct {
 // goroutine, more than once.
 //
 // In a handler, pass self.Context() to join for the lifetime of the process. Join is not part of a transaction.
+// To change the metadata, join again and then leave the old member.
 //
 // It returns [ErrLimit], an encoding error, [banyan.ErrNoNode], [banyan.ErrNodeStopped] or the error of ctx.
 func (f *Presence[M]) Join(ctx context.Context, topic, id string, meta M) (leave func(), err error) {

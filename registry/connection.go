@@ -57,6 +57,13 @@ var (
 // newer connection waits, read and the handlers share that second. A process that has not exited after ten seconds is
 // killed.
 //
+// At a reconnect or a drain, read has 250 ms to pass on what has arrived. If clients send bursts that they cannot
+// repeat, let read cast each frame to the process, and make calls in its handler. Terminate also runs for a connection
+// that never got the key.
+//
+// TCP resets a connection that is closed with unread input, and may discard what was written last. If the client must
+// get a last reply, let it close first.
+//
 // conn may be nil if canceling the context of read closes the connection.
 func (r *Registry[S]) Serve(ctx context.Context, key string, conn io.Closer, state S,
 	read func(ctx context.Context, process banyan.Ref[S]) error,

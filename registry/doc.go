@@ -43,6 +43,9 @@
 //
 //	n, err := banyan.Call(ctx, sockets.Of(id), Command{Text: "reboot"})
 //
+// To reply only when the client has answered, call [banyan.Defer] in the handler. The function that reads can cast the
+// answer to the process, whose Ref it is given.
+//
 // docs/live.md is the guide.
 //
 // # Guarantees

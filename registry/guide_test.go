@@ -17,7 +17,7 @@ import (
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
-// This file has the code of "Record who is online" in docs/live.md.
+// This file has the program to which "Record who is online" in docs/live.md refers.
 
 // Device is online while Connection is not zero.
 type Device struct{ Connection banyan.PID }

@@ -55,6 +55,10 @@ func New[S any](name string, opts ...place.Option) *Registry[S] {
 // connection, they fail with [ErrOffline]. A cast may not report that if it waits for the commit of its sender, uses
 // [banyan.NoWait], or gets no answer from the node within 250 ms.
 //
+// While the connection's node is slow, or behind a partition that has not been detected, a call fails with
+// [banyan.ErrTimeout] instead. A call that is in the mailbox when the connection closes gets the error of its handler,
+// or [banyan.ErrDied]. Unlike ErrOffline, these errors use an attempt of a job.
+//
 // The destination's Resolve method returns the process whose connection holds the key and is open at that moment.
 func (r *Registry[S]) Of(key string) banyan.Dest[S] { return destination[S]{r.keys, key} }
 

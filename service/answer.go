@@ -18,7 +18,8 @@ type Problem struct {
 	// Maybe reports that the request may have taken effect, so a repeat without an idempotency key may apply it twice.
 	Maybe bool `json:"maybe"`
 	// Code is the name under which [Error] or [banyan.RegisterError] registered the error, or "". Unlike the text,
-	// it is stable.
+	// it is stable. Banyan's own include place.taken, place.key_reused, place.invalid_key, place.state_too_large,
+	// place.overloaded, place.outbox_full, place.index_incomplete and timeout.
 	Code string `json:"code,omitempty"`
 }
 
@@ -38,10 +39,13 @@ type Problem struct {
 // For any other error the body has a fixed phrase, and the error is logged.
 //
 // The value is written as by encoding/json. A protobuf message with the opaque API, at any depth, is written as by
-// protojson, with the field names of its .proto file. The same holds for [Stream] and [Events].
+// protojson, with the field names of its .proto file. The same holds for [Stream] and [Events]. A type with its own
+// MarshalJSON must call protojson for the opaque messages in it.
 //
 // A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
 // or the delay of [place.NotNow].
+//
+// In an HTTP server of your own, Answer knows only the error, and never responds with 504, unless it runs in [Handle].
 //
 // Prefer [Handle]. Use Answer in a handler that needs w, for example to set a header, and call it last:
 //

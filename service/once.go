@@ -33,7 +33,8 @@ import (
 func Once(r *http.Request) banyan.CallOption { return once(r, "", false) }
 
 // OnceFor is like [Once], but scopes the key to a client, as [ForUser] does. A key of OnceFor never matches a key of
-// Once.
+// Once, so a request that is repeated across the deploy that adds OnceFor takes effect twice. Dropping Once, or
+// replacing OnceFor with ForUser, keeps the keys.
 func OnceFor(r *http.Request, client string) banyan.CallOption {
 	if x, ok := r.Context().Value(httpserve.ExchangeKey{}).(*exchange); ok {
 		x.client.CompareAndSwap(nil, &client)

@@ -38,7 +38,8 @@ import (
 // OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
 // OTLP over HTTP, configured by the standard OTEL_* variables, and flushes when the service stops. It then also sets
 // the global provider, and the propagator unless the program has. The service does not start with an unsupported
-// exporter or protocol, or with invalid resource attributes.
+// exporter or protocol, or with invalid resource attributes. The attribute service.name defaults to the name of the
+// service. To export by gRPC, set a global provider that does.
 func Tracing() service.Option {
 	declare()
 	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {

@@ -449,7 +449,8 @@ func (c *Cluster) number(node banyan.Atom) int {
 }
 
 // Kill stops a node abruptly, as SIGKILL does, and advances time by three seconds so that the other nodes notice. The
-// node keeps its data, and stays down until [Cluster.Restart] or [Cluster.Update].
+// node keeps its data, and stays down until [Cluster.Restart] or [Cluster.Update]. Unlike a crash, Kill may still run
+// the Terminate method of a registry's process.
 func (c *Cluster) Kill(node int) {
 	if in := c.running(node); in != nil {
 		in.killed.Store(true)
@@ -469,6 +470,9 @@ func (c *Cluster) Kill(node int) {
 // While the cluster is healthy and idle, Pass skips its heartbeats and polls, so months take seconds. It skips nothing
 // during a partition, packet loss or loss of the majority, and for six minutes after a fault or the start of a node.
 // Open streams, watchers and connections do not prevent it. If Pass can skip little, it logs why: run go test -v.
+//
+// Busy time is not skipped: two seconds after each write, a second after a ticker reads the database or calls another
+// node, and the time for which a job or step runs. So a month is slow if a reminder fires every minute.
 func (c *Cluster) Pass(d time.Duration) {
 	end := time.Now().Add(d)
 	if d > longPass && c.crash == nil {

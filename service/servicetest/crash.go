@@ -39,6 +39,9 @@ const (
 // and before each reply or cast that waited for a commit. Then it repeats the run as a subtest for each step, and kills
 // the node that performs the step at that moment. parts are the arguments of service.Main, as for [RunService].
 //
+// There are also steps before and after each delivery of a post, and after each job. A cast that does not wait for a
+// commit, as with place.Saved, is not a step, and neither is a db transaction of the program.
+//
 // The killed node restarts after four seconds. When it is up and scenario has returned, ten more seconds pass, and
 // check must return nil. If it does not, it is called once more a minute later, to allow for retries. All of this time
 // is virtual. Steps during the first ten seconds after the scenario count too; steps during check do not.

@@ -19,9 +19,11 @@ import (
 //
 // Up to four further runs hold a rollout for 20 minutes from the start of the scenario, which outlasts the default
 // retries. Two nodes have the next build. The third takes the scenario's calls, and has at most one of its processes.
-// Such a run is skipped if check also fails after a wait of that length without a rollout.
+// Such a run is skipped if check also fails after a wait of that length without a rollout. The flag -skip /held of
+// go test omits these runs.
 //
-// The test also fails if the next build repeats a step of a workflow under another name.
+// The test also fails if the next build repeats a step of a workflow under another name. It recognizes that if both
+// steps have an undo, or pass the same input to the same named function or entity.
 //
 // During the deploy, [Cluster.On], [Cluster.Serve], [Cluster.Do] and [Cluster.Service] wait. The first run deploys
 // after its last step, so check always runs on the next build. The test fails if that build does not start.

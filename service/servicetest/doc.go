@@ -121,4 +121,7 @@
 //	banyan.RegisterCall[AddItem]("%cart_add")
 //
 // Otherwise the call returns banyan.ErrNotUnderstood.
+//
+// An updated node holds no entities or runs at first: give it some with [Cluster.Move], or update a second node. List
+// all job types among the arguments of their build, or both builds share them.
 package servicetest

@@ -34,7 +34,8 @@ const rehearsalGrace = time.Minute
 //
 // parts are the arguments of service.Main. fakes must have a service.Provide for each one in parts; to keep a harmless
 // dependency, pass it again. Meanwhile, http.DefaultTransport and net.DefaultResolver refuse all requests, so the test
-// cannot be parallel. That is not a sandbox: other clients still reach IP addresses, files and programs.
+// cannot be parallel. That is not a sandbox: other clients still reach IP addresses, files and programs. The
+// functions of service.Before and service.Start, and a custom place.Store, run as in production.
 //
 // Every node has all declared roles, every declared zone has a node, and paused job types are resumed.
 //
@@ -42,6 +43,8 @@ const rehearsalGrace = time.Minute
 // that gets parked, stored work that this build does not declare or that is overdue at the end, and a refused request.
 // The rehearsal stops a virtual minute after the first problem. A summary replaces the logs of the nodes, unless
 // BANYAN_TEST_LOG is "all".
+//
+// A workflow run that waits throughout is not checked. Signal or retry it in check, and let time pass.
 func Rehearse(t *testing.T, backup string, d time.Duration, check func(*Cluster),
 	parts []any, fakes ...service.Option,
 ) {
