@@ -11,6 +11,9 @@
 // the database (if it has one). The body of a 503 response has one reason per line. The endpoints are not
 // authenticated, and a reason can contain an error message with a file path.
 //
+// In a service, a node whose commits are all refused is not ready. That check needs a saved kind or singleton, and does
+// not cover a custom place.Store.
+//
 // All functions are safe for concurrent use. [Handler] responds within two seconds. [Live] and [Ready] are limited by
 // their context.
 package health

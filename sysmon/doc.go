@@ -8,7 +8,10 @@
 // Once per second, the monitor polls the counters of all processes, the Go runtime and the connections to other nodes,
 // and reads the recent crashes. A value over its limit raises an [Alarm], which is logged and sent to subscribers as an
 // [Event]. To prevent flapping, an alarm clears only after the value has stayed below a second, lower limit for a few
-// seconds. [Limits] holds all limits, and can be changed at any time.
+// seconds. [Limits] holds all limits, and can be changed at any time. [Monitor.AddSource] adds your own alarms.
+//
+// While [SlowNode] is active, the times for queues and handlers are five times as long, and no alarms are raised about
+// connections or lost messages.
 //
 // # Concurrency
 //

@@ -22,11 +22,22 @@ import (
 // The arguments are encoded as by pgx, for the types that the server expects. A node asks for those when it first sees
 // a statement, and again after a minute; otherwise Exec does not block.
 //
+// Cast a parameter of a type that you have defined from a built-in type, as in $1::text::status. Asking for the types
+// fails with a temporary error after four seconds. Matching no row is not an error. Do not change session settings.
+//
+// Statements run at the database's default_transaction_isolation. After a serialization failure, the transaction is
+// retried for up to a second, without running the handler again.
+//
+// A statement that has timed out counts as blocked for a minute, or until it succeeds: with any arguments if its table
+// was locked, and otherwise with the same ones. A node runs two turns with blocked statements at a time. Others wait
+// for a second, and then fail with the earlier error. docs/limits.md has the other limits.
+//
 // If Exec returns an error, the turn fails even if the handler ignores it. On the embedded database that error is
 // errors.ErrUnsupported: see [Stub].
 //
 // If the server rejects the statement, the turn fails with an error for [ServerError], and the process restarts from
-// its stored state. docs/postgres.md is the guide.
+// its stored state. place.Once does not store the rejection, and a post or reminder is retried. docs/postgres.md is
+// the guide.
 func Exec(self *banyan.Self, sql string, args ...any) error {
 	var r usersql.Request
 	stubbed, hasStub := stubs.Load(self.Node())
@@ -51,7 +62,8 @@ func Exec(self *banyan.Self, sql string, args ...any) error {
 }
 
 // ServerError returns the server's error if a call has failed because of a statement of [Exec], and otherwise nil. It
-// works on any node. The result has Code, Message, TableName, ColumnName and ConstraintName.
+// works on any node. The result has Code, Message, TableName, ColumnName and ConstraintName. A handler that passes the
+// error on must wrap it with %w.
 func ServerError(err error) *pgconn.PgError {
 	return engine.FindRejection(err)
 }
