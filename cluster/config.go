@@ -59,6 +59,7 @@ type Config struct {
 	// stranger then gets nothing to test guesses against. Other nodes can connect whether or not they have it set.
 	CallersProveFirst bool
 	// Listen is the address of the gossip, host:port, for TCP and UDP. Default 127.0.0.1:0.
+	// Start fails if the node advertises a loopback address and finds a member on another machine.
 	Listen string
 	// Advertise is the host, or host:port, at which others reach Listen. Default: Listen's host, or if that is every address
 	// (0.0.0.0), the host in the node's name.

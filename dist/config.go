@@ -36,7 +36,8 @@ type Config struct {
 	// OtherCookie is one more cookie that callers may have, so that the cookie of a cluster can be changed while it runs:
 	// give all nodes the new one as OtherCookie, one after the other; then the new one as Cookie and the old one as
 	// OtherCookie; then the new one alone. The nodes of Cookies have no other one. Package cluster's gossip takes
-	// both, too.
+	// both, too. An Erlang node has only one cookie, so restart it with the new one in the second round. Until that
+	// round is complete, some connections to it succeed only if it initiates them.
 	OtherCookie string
 	// OtherCookieFile has OtherCookie, as CookieFile has Cookie.
 	OtherCookieFile string

@@ -26,12 +26,16 @@ import (
 // Files are looked at for each handshake, and read again when they have changed: to rotate certificates, replace the files.
 // Established connections stay open. Files that cannot be read, or whose certificate peers would refuse for its name,
 // its authority or its dates, are logged and not loaded. To change the authority, list both in CAFile meanwhile.
+//
+// A certificate and an authority that are replaced together are loaded once a peer uses the new authority. Until then,
+// an Erlang node's attempt to connect can fail once. Afterwards, peers that have only the previous one are refused.
 type TLS struct {
 	// CertFile has the certificate of this node and what leads to the authority, KeyFile its key, CAFile the authorities that
 	// certificates of peers must be signed by. All three are PEM and needed.
 	CertFile, KeyFile, CAFile string
 	// OptFile is used in place of these: a file as for Erlang's -ssl_dist_optfile, with other files named in it. Peers
 	// are verified unless it says verify_none; what Banyan does not support in it is an error that names it.
+	// {server_name_indication, disable} is accepted, but the host in a certificate is still checked.
 	OptFile string
 	// Provider is used in place of files. It is called for each handshake, with accept when a node has called; the
 	// configuration is copied. It decides about verification, but callers must show a certificate unless Anonymous is

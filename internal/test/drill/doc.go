@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command drill operates the unchanged output of "banyan new" under load, with the commands of docs/operations.md.
+// Command drill operates the unchanged output of "banyan new" under load, with the commands of docs/deployment.md and
+// docs/operations.md.
 //
 // It runs a real Kubernetes API server, scheduler and controller manager, with Pod Security "restricted" enforced, and
 // SeaweedFS as the bucket. The drill plays the kubelets of three worker machines, the provisioner of volumes, the

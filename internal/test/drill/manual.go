@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// manual is the text of docs/operations.md.
+// manual is the text of docs/deployment.md and docs/operations.md.
 type manual string
 
 // commands returns the first block of commands under a heading.

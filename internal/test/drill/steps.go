@@ -83,7 +83,7 @@ func (o *operator) loseMachine() {
 }
 
 func drill(work string) {
-	m := manual(must(os.ReadFile("docs/operations.md")))
+	m := manual(must(os.ReadFile("docs/deployment.md"))) + manual(must(os.ReadFile("docs/operations.md")))
 	api := startControlPlane(work)
 	startMachines(api)
 	k := startKubelet(work, api, m.firewall())
