@@ -19,7 +19,8 @@
 // A key is a string, a number, a bool, an array of bytes, or a struct of these. Rows are ordered by key, field by
 // field. A value reads back equal, or is refused: its type by NewTable, and the value by Put. Values follow the rules of
 // the states of entities in docs/state.md, so an older build keeps the fields that it does not know, and NewTable
-// refuses a change of the type that would lose data. See [DropFields] and [Convert].
+// refuses a change of the type that would lose data. See [DropFields] and [Convert]. In a key, -0 is 0, and all NaNs
+// are equal.
 //
 // # Write in a transaction
 //
@@ -47,6 +48,9 @@
 // that some have.
 //
 // [Index] and [Unique] find rows by other values than their keys, in the same transactions.
+//
+// A row that is in memory is decoded once, and each read returns a copy. A value type that contains an interface, a
+// Clone method or a custom decoder is decoded for each read.
 //
 // Every node can read and write every table. A node with a replica reads locally, after asking a quorum how recent
 // the replica must be. Other nodes read through the leader.

@@ -27,7 +27,7 @@ import (
 )
 
 // ErrIndexIncomplete is returned by a query, or by a write that takes a unique value, while more than 10,000 rows wait
-// to be indexed. They are indexed in the background, so try again later.
+// to be indexed. They are indexed in the background, so try again later. A query first waits up to 5 s for that.
 var ErrIndexIncomplete = errors.New("the index is incomplete")
 
 // TableIndex finds the rows of a table by a value of type I that is computed from each row. Create one with [Index].
@@ -53,6 +53,11 @@ type TableIndex[K, V, I any] struct{ x *index }
 // NewTable returns when the index lists all rows. If another executable has opened the table last, it reads every
 // row. It fails with [ErrType] if the function returns other values than the stored ones: give the index a new name.
 // A build without the index may keep writing the table. An index that no node has declared for a day is removed.
+//
+// If no stored row shows that the function has changed, queries can miss new rows of the other build while both run.
+// The build that started last corrects those, and logs it. NewTable continues an interrupted build of an index, and
+// builds it again after a restore or [Convert]. On a partitioned table, a write that changes an indexed value takes two
+// rounds.
 //
 // A table can have 16 indexes. Each belongs to one table, and needs a name of 1 to 64 bytes.
 func Index[K, V, I any](name string, of func(K, V) (I, bool)) *TableIndex[K, V, I] {
@@ -113,7 +118,7 @@ type UniqueIndex[K, V, I any] struct{ TableIndex[K, V, I] }
 
 // Unique declares an [Index] in which no two rows can have the same value. A write that would give a row the value of
 // another fails with [ErrExists], and so does [NewTable] if it adds the index to a table that has such rows. A build
-// without the index does not check its writes.
+// without the index does not check its writes. A node with the index logs such a duplicate as "row cannot be indexed".
 func Unique[K, V, I any](name string, of func(K, V) (I, bool)) *UniqueIndex[K, V, I] {
 	i := Index(name, of)
 	i.x.unique = true

@@ -134,7 +134,7 @@ type Range[K any] struct {
 	From, To *K
 	// Partition limits the range to the rows that have the same partition key as this key: see PartitionBy. Such a
 	// range reads one group, and any other range of a partitioned table reads all. An index, and a table that is not
-	// partitioned, ignore it.
+	// partitioned, ignore it. Partitions share 4,096 slots, so From and To make the read cheaper in a large table.
 	Partition *K
 }
 

@@ -33,7 +33,8 @@ type Change[K, V any] = struct {
 //
 // Follow waits while the database is unavailable. After the first call, a group that is unavailable delays only its own
 // rows. Follow returns the error of fn or ctx, [ErrNoTable] if the table is dropped, [ErrClosed], or the error of a row
-// that cannot be decoded, which names its key.
+// that cannot be decoded, which names its key. A table that is converted counts as dropped, and the rows that a RAM
+// table loses are reported as deleted.
 func (t *Table[K, V]) Follow(ctx context.Context, fn func(changes []Change[K, V]) error) error {
 	return t.core.follow(ctx, func(rows []fetched) error {
 		changes, err := t.changesOf(ctx, rows)

@@ -56,6 +56,18 @@ type Tx struct {
 //
 // After the commit, as in [Tx.OnCommit], it is an ordinary context, which may be canceled when Update returns. After an
 // attempt that has not committed, posts and jobs with it fail with [ErrTxDone].
+//
+// The work of a nested transaction that fails is dropped with its writes, unless it has the context of the outer one.
+// Work is part of the commit also after [ErrUnknown].
+//
+// A workflow command, a job with a name or a key, and the cancellation of a job are delivered as posts. Except for a
+// job without a name, Update waits up to two seconds for them to be handled, so that the next call finds the run or the
+// job. It does not wait again in a handler that runs again. Their receiver cannot make the transaction fail:
+//
+//   - A command for a run that had already finished returns workflow.ErrFinished.
+//   - The cancellation of a run that has not been started is kept for it.
+//   - A signal waits while its run has too many unread signals.
+//   - An idempotency key that was used for another message leaves a dead letter when the post arrives.
 func (tx *Tx) Context() context.Context {
 	return context.WithValue(cmp.Or(tx.nested.ctx, tx.ctx), txKey{}, tx)
 }

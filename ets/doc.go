@@ -32,7 +32,8 @@
 //   - When its owner exits, a table passes to its heir with a Transfer message, or is deleted and its name is free
 //     immediately.
 //   - Cap is exact. Expired rows are never returned.
-//   - A deadline from InsertFor or Expire holds through Update, Compute, Add, Save and Load.
+//   - A deadline from InsertFor or Expire holds through Update, Compute, Add, Save and Load. A key of a bag keeps its
+//     deadline when values are added or removed.
 //   - A row comes back from a file equal, or Save refuses it. Load checks the whole file first, and changes nothing if
 //     that is damaged or does not fit the table's types.
 //   - Memory follows the number of rows, in whatever order they are deleted.

@@ -25,7 +25,13 @@ import (
 // has handled no message for the duration idle, and owes no reply. The messages of its own timers do not count. Its
 // Terminate gets [ErrRemoved], and the next message starts it with a new state.
 //
-// The state moves with the key: see [Inherit]. The options are those of [New].
+// A process that has owed a deferred reply stays for one to two times idle after giving it, and a state machine stays
+// while it has postponed a cast. A key whose process only fails is removed after idle or ten seconds, whichever is
+// longer. A message for a new key fails while the roster is full, or the node is cut off.
+//
+// The state moves with the key: see [Inherit]. The roster does not start if a field of the state has another type on a
+// connected node, or seems to be renamed, unless one of the two builds can take over the other's states, as with a
+// Restore method. The same holds for [Singleton]. The options are those of [New].
 func OnDemand[S any](
 	name string,
 	start func(ctx context.Context, self *banyan.Self, key string) (S, error),

@@ -60,5 +60,5 @@
 // Every node has all keys, so they survive while any node does. To keep them through a restart of the whole cluster,
 // store them in a table, and use [Roster.Follow].
 //
-// docs/roster.md is the guide, and docs/roster.md has the rules and limits.
+// docs/roster.md is the guide, and docs/internals/rosters.md has the edge cases.
 package roster

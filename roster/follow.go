@@ -53,6 +53,8 @@ const (
 // It waits while the database or the roster is unavailable. It logs a row that is invalid or cannot be decoded, and
 // leaves its key as it is. Rows beyond the roster's limits wait for free capacity. It returns when ctx is done, the
 // table is dropped or cannot be read, or the database is closed.
+//
+// Each node keeps a copy of the table, and compares the roster with it once a minute. That undoes an Add or a Remove.
 func (r *Roster[S, A]) Follow(ctx context.Context, table Table[A]) error {
 	encode := func(changes []change[A]) []tableRow {
 		rows := make([]tableRow, len(changes))

@@ -52,6 +52,15 @@ type bothSides struct{ supervisor.ChildOption }
 // The arguments are encoded like the state of an entity, so fields can be added and removed in a rolling upgrade. The
 // options apply to each process, and may be [supervisor.Backoff], [supervisor.Shutdown] and [supervisor.With].
 // [RunTwiceInPartition] applies to the roster.
+//
+// Every exit is restarted, the first one immediately. The delay then doubles from 100 ms to 10 s. There is no restart
+// intensity, so one key cannot stop the others. Arguments that a node cannot decode count as a failed start. A node
+// runs up to 1,024 constructors at once, not counting those that have run for a second. The context of such a slow one
+// is canceled if its key moves or is removed.
+//
+// Shutdown limits each step of a stop, not their sum. A process is killed if Terminate takes longer, or if it finishes
+// no message of its backlog in that time. After any exit, the key starts again when the goroutines of [banyan.Self.Go]
+// have returned, or after Shutdown.
 func New[S, A any](
 	name string,
 	start func(ctx context.Context, self *banyan.Self, key string, args A) (S, error),
@@ -98,6 +107,9 @@ func (r *Roster[S, A]) decode(data []byte) (args A, err error) {
 
 // Spec returns the child that runs the roster on one node. Add it to a supervisor on every node that is to run keys or
 // call them. Put it after the children that the processes need, and before those that use the roster.
+//
+// When the child stops, its keys move as in a drain. If it crashes or is killed, they start again at once, and an old
+// process that is in a handler overlaps with its successor until that handler returns.
 func (r *Roster[S, A]) Spec() supervisor.Spec { return r.d.spec() }
 
 // Add adds a key, and returns when all reachable nodes have it. It does not wait for the constructor. It returns
@@ -127,6 +139,9 @@ func (r *Roster[S, A]) Remove(ctx context.Context, key string) error {
 // Use it if a file or a service defines which keys should run; for a table, use [Roster.Follow]. Call it on every
 // node: at the start, after each change of the source, and every few minutes, in case a node has died with an outdated
 // result. If another node changes one of the same keys while load runs, Sync calls load again.
+//
+// Sync also removes keys that came from [Roster.Add]. It keeps fields of the arguments that this build does not know,
+// as long as the other fields are equal.
 func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map[string]A, error)) error {
 	var invalid map[string]error
 	err := r.d.sync(ctx, func() (map[string][]byte, error) {
@@ -155,7 +170,12 @@ func (r *Roster[S, A]) Sync(ctx context.Context, load func(context.Context) (map
 }
 
 // Of returns the destination of a key, for [banyan.Call] and [banyan.Cast]. While the process starts or moves, a call
-// waits until its deadline, and a cast for five seconds unless its context has a deadline.
+// waits until its deadline, and a cast for five seconds unless its context has a deadline. Once the key has failed
+// three times on every node, calls fail at once with its last error while it is not running.
+//
+// Queued messages follow a key that moves, except plain messages, casts that are not registered, cannot be encoded or
+// exceed 16 MiB, and casts from its own node to its Ref. If one of those is queued, the old process handles its whole
+// backlog before Terminate, and the key is down meanwhile.
 func (r *Roster[S, A]) Of(key string) banyan.Dest[S] { return dest[S]{target{r.d.name, key}} }
 
 // Entry describes a key.

@@ -44,6 +44,15 @@ const maxStateSize = 64 << 20
 //
 // [OnDemand] and [Singleton] inherit the whole state when the constructor has returned. To have it earlier, call
 // Inherit with the pointer that the constructor will return.
+//
+// A field that the previous build lacked keeps the constructor's value, and one that this build lacks is kept for the
+// next move. To rename a field, keep its old name in a `place` tag. Snapshot and Restore methods work as for an entity.
+// Pointers to one value become separate values.
+//
+// Pending timers of CastAfter move with the state, unless the constructor sets one for that message type. So do the
+// timeouts of a state machine, which does not enter its state again. Their messages must be registered, or the process
+// crashes when it sets one. Casts to [banyan.Me] move too, so drive a loop that the constructor starts with CastAfter,
+// or each move adds a loop. A subscription with Deliver in the successor's constructor begins with a pubsub.Gap.
 func Inherit[T any](self *banyan.Self, state *T) error {
 	t, ok := constructing.Load(self)
 	if !ok {

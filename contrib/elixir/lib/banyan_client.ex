@@ -21,6 +21,38 @@ defmodule Banyan.Client do
   Keys, ids, the names of jobs and `:once` are binaries. An integer stands for its decimal digits.
 
   Everything except `call/4`, `cast/4` and `rpc/5` needs `service.Expose` in Go.
+
+  When a Go node stops gracefully, its requests get the time of `-drain`, and then of `-http-stop-timeout`, to finish.
+  A call to an entity on a node that has failed also waits for the failover.
+
+  ## Values
+
+  A Go struct is a map whose keys are atoms in snake case, or strings when you send it. `docs/wire.md` in the
+  repository has the other types.
+
+    * A key that the Go struct lacks is refused. A missing key leaves the zero value, unless the field has the tag
+      `etf:",required"`.
+    * `nil` is accepted for pointers, slices, maps, times and nested structs.
+    * Pass a decimal as text: `Decimal.to_string(price, :normal)` for a Go `string`, and `Decimal.new/1` to read it.
+    * A `Date` becomes a `time.Time` at midnight UTC. `DateTime.to_date/1` reverses that.
+    * A `time.Time` arrives as a `DateTime` in UTC, with microsecond precision, or with second precision if it has no
+      fraction. Outside this module, such as in a broadcast, a time with nanoseconds has an additional key, and so is
+      not `==` to a parsed one. The tag `etf:",us"` omits that key.
+    * A state has its stored fields. A `place.Map` is a map, and an embedded struct is a map under the name of its type.
+
+  ## Invalid requests
+
+  A request that breaks one of these rules fails as `:invalid`, without contacting the service:
+
+  | Argument or option | Valid values |
+  |---|---|
+  | The key of an entity | 1 to 200 bytes of UTF-8 |
+  | The id of a run | 1 to 128 bytes of UTF-8 |
+  | The name of a job | Up to 200 bytes, and not empty in `cancel_job/4` |
+  | `:once` | 1 to 255 bytes |
+  | `:delay` | An integer of milliseconds, from 0 to 100 years |
+  | `:limit` | 1 to 1,000 |
+  | The encoded request | Up to 120 MiB |
   """
 
   alias Banyan.{Cookie, Discovery, Nodes, Request, Sandbox, Subscription}
@@ -92,10 +124,13 @@ defmodule Banyan.Client do
       `{module, function, args}` that returns a list. These are polled every two seconds.
     * `:cookie` - the service's cookie: a string, an atom, or a function that returns one when the client starts.
       Whitespace around a string is ignored. The client sets it for each node that it finds, and leaves the local
-      node's own cookie unchanged. By default it connects with the local node's cookie.
+      node's own cookie unchanged. By default it connects with the local node's cookie. The setting remains after the
+      client stops. The client keeps the value out of its child specification, state, logs and errors. Pass a function
+      if the option travels through the arguments of your own supervisor.
     * `:testing` - if true, the client connects to nothing and needs no `:nodes`. See `Banyan.Testing`.
     * `:workers` - the `Banyan.Worker` modules whose jobs this node runs.
-    * `:grace` - how many milliseconds running jobs may continue when the client stops; 15,000 by default.
+    * `:grace` - how many milliseconds running jobs may continue when the client stops; 15,000 by default. They
+      then run again elsewhere. That does not use up an attempt, but a crash of the Elixir node does.
     * `:connect_timeout` - the longest time that the start waits for nodes; 5,000 by default.
   """
   @spec start_link([start_option]) :: Supervisor.on_start()
@@ -195,7 +230,7 @@ defmodule Banyan.Client do
   @spec start_workflow(client, run, term, [option]) :: :ok | error
   def start_workflow(client, {_, _} = run, input, opts \\ []), do: request(client, to(:start, run, input), opts, [])
 
-  @doc "Sends a signal to a run, which keeps it until it is awaited. It takes the option `:once`."
+  @doc "Sends a signal to a run, even before its start. The run keeps it until it is awaited. It takes `:once`."
   @spec signal(client, run, String.t(), term, [once_option]) :: :ok | error
   def signal(client, {_, _} = run, signal, value, opts \\ []) do
     request(client, Map.put(to(:signal, run, value), :part, signal), opts, [:once])
@@ -209,6 +244,7 @@ defmodule Banyan.Client do
   Waits for the result of a run, also of one that has not been started.
 
   The error of a run has the class `:refused`. At the timeout, which may be `:infinity` here, it is `:unavailable`.
+  The error of a canceled run has the code `:"banyan_workflow.canceled"`.
   """
   @spec await(client, run, [await_option]) :: {:ok, term} | error
   def await(client, {_, _} = run, opts \\ []) do
@@ -258,6 +294,10 @@ defmodule Banyan.Client do
 
   A subscription continues through deploys and outages. It ends with its process, with `unsubscribe/1`, or with the
   message `{:banyan, subscription, {:error, error}}` if the service can no longer answer it.
+
+  That happens after a deploy that does not expose the kind, and at a gap in a log. A subscription pauses while the
+  subscriber has 1,000 messages waiting, and while all Go nodes are draining. It is itself a process, so monitor it if
+  you need to know that it was killed.
   """
   @spec watch(client, entity, [option]) :: {:ok, subscription :: pid, map | nil} | error
   def watch(client, {_, _} = entity, opts \\ []) do

@@ -13,6 +13,8 @@ defmodule Banyan.Error do
 
   `:code` is the name that Go has given the error with `service.Error` or `banyan.RegisterError`, also if the error was
   wrapped, or `nil`. `:retry_after` is the pause in milliseconds that the handler has asked for, or `nil`.
+
+  A handler's temporary error with the HTTP status 503 is `:unavailable` or `:unknown`, and one with 500 is `:internal`.
   """
 
   defexception [:class, :code, :message, :retry_after]

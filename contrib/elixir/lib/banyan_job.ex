@@ -30,6 +30,10 @@ defmodule Banyan.Worker do
 
   List the module in the option `:workers` of `Banyan.Client`. Each attempt has a process of its own, which is killed at
   the job's timeout. A job runs at least once.
+
+  The process is also killed when its Go node dies, when its `place.Grace` expires in a drain, and with
+  `place.Interruptible` when the job is canceled. `place.Concurrency` counts for each Go node, so use `place.Limit` for
+  a total.
   """
 
   @type unit :: :second | :seconds | :minute | :minutes | :hour | :hours | :day | :days | :week | :weeks

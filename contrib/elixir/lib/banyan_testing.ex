@@ -14,7 +14,9 @@ defmodule Banyan.Testing do
       end
 
   Each test has its own stubs and jobs. It shares them with the processes that it starts, and with
-  `async: false` with all processes.
+  `async: false` with all processes. Any other process gets `:unavailable`, unless the test calls `allow/2`.
+
+  To imitate a failure, let a stub return `{:error, %Banyan.Error{}}`.
 
   A request that every service refuses, such as one with a negative delay or an empty key, returns the service's
   `:invalid` error and reaches no stub. Values do not pass through Go, so their keys, types and stored size are not
