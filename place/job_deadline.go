@@ -26,6 +26,8 @@ import (
 // After the deadline no attempt starts, and the context of a running attempt is canceled. The job becomes a
 // [DeadLetter], unless [OnFailure] reports it. The error passed to OnFailure matches [context.DeadlineExceeded],
 // and also the program's sentinels in the job's last error. A dead letter that is retried gets a new deadline.
+//
+// A job is first due when it is added, at the end of its [After], or for a Cron at the latest scheduled time.
 func Deadline(d time.Duration) JobOption {
 	return option{"Deadline", func(decl *declaration) { decl.job.deadline = min(d, maxTTL) }}
 }

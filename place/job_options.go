@@ -59,13 +59,15 @@ func Grace(d time.Duration) JobOption {
 // replaced through [Named]. It applies to [Jobs] and [Cron]. By default, a running attempt continues.
 //
 // An error that the interrupted job returns does not count as a failure, and [OnFailure] is not called. If the job
-// returns nil, its [Reply] is still posted. For a workflow step, see workflow.AsJob.
+// returns nil, its [Reply] is still posted. A node that is unreachable for more than about half a minute misses the
+// cancellation. For a workflow step, see workflow.AsJob.
 func Interruptible() JobOption {
 	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }
 
 // Concurrency limits how many jobs of a type run at a time on each node. It applies to [Jobs] and [Cron]. The
-// default is 16. For a cluster-wide limit, use [Limit].
+// default is 16. A job that ignores its canceled context counts until its function returns. For a cluster-wide limit,
+// use [Limit].
 func Concurrency(n int) JobOption {
 	return option{"Concurrency", func(d *declaration) { d.job.concurrency = n }}
 }

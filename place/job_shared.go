@@ -33,6 +33,9 @@ var validSharedName = regexp.MustCompile(`^[\w.-]{1,64}$`)
 //
 // A job type with Shared cannot have another cluster-wide limit. It may have [Concurrency], and [LimitBy] with n =
 // 0.
+//
+// A node does not start if two of its job types give a name different values. While two builds disagree, either value
+// may apply, so finish the deploy of a lower limit before you rely on it.
 func Shared(name string, limits ...JobOption) JobOption {
 	d := declareJob(name, limits)
 	if err := d.checkAsShared(len(limits)); err != nil {

@@ -40,6 +40,9 @@ import (
 // The key of a post lasts for at least seven days.
 // [Post] does not wait for the receiver, so a post that reuses a key with a different message becomes a [DeadLetter].
 // In a turn, a job cannot have a key: use [Named].
+//
+// Use each key for one request. After a key has expired, the handler runs again, but an equal job that it adds has the
+// same [JobID] as before. Give a deferred reply before the key expires.
 func Once(id string) OnceOption {
 	key := turn.Key{ID: id}
 	return onceOption{hooks.Once(key), postOptions{key: key}}

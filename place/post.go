@@ -47,6 +47,9 @@ import (
 // database. An encoded message can be up to 1 MiB. Post returns [ErrOutboxFull] if too many earlier posts and jobs
 // are still undelivered.
 //
+// The sender may sleep or be deleted before the delivery. Posts from outside a handler are ordered by the clocks of
+// the nodes that sent them. A post from a read-only turn or from Terminate is stored at once.
+//
 // In a Transactional handler, [banyan.Cast] to such a receiver is stored like a post.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	ctx = joinTurn(ctx)
@@ -462,7 +465,8 @@ func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
 // their names from [Named]. The cancellation commits with the turn. Cancel returns nil if nothing has that name.
 //
 // A job that is already running, or a post that is being delivered, is not retried after Cancel. The current
-// attempt continues, unless the job is [Interruptible].
+// attempt continues, unless the job is [Interruptible]. A [DeadLetter] cannot be canceled or replaced by its name, even
+// after it has been retried.
 func Cancel(self *banyan.Self, name string) error {
 	a, err := writingTurn(self)
 	if err == nil && !a.d.saving.gated() {

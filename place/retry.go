@@ -18,7 +18,11 @@ import (
 // receive. It sets the number of failed attempts after which a job, post or reminder becomes a [DeadLetter].
 //
 // Retries use exponential backoff with jitter, from 100 ms up to a minute. The default for posts and jobs is 20
-// attempts, which take about ten minutes. By default, reminders are retried without limit.
+// attempts, which take about ten minutes. By default, reminders are retried without limit. If one occurrence of a
+// repeating reminder becomes a dead letter, the later ones still fire.
+//
+// The count survives moves and restarts, except for reminders in a custom [Store]. A post whose handler takes more than
+// ten seconds can get more than n attempts.
 func MaxAttempts(n int) CommonOption {
 	return option{"MaxAttempts", func(d *declaration) { d.attempts = n }}
 }

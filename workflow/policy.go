@@ -35,7 +35,7 @@ const defaultTimeout = time.Minute
 // minute.
 //
 // If the function has not returned a second after that, the attempt counts as failed. The function still counts
-// toward the workflow's concurrency limits until it returns.
+// toward the workflow's concurrency limits until it returns, so under place.Limit(1) it blocks its own retry.
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
 // MaxAttempts applies to [Step], [Call] and undos. It sets the number of failed attempts after which the step
@@ -72,6 +72,10 @@ func Deadline(d time.Duration) StepOption {
 //     option is allowed only on a [Step] that has no undo or has an [Undo]. [Run.WithoutCancel] disables it.
 //   - [place.JobTimeout], [place.MaxAttempts], [place.RetryFor] and [place.Deadline] are equivalent to [Timeout],
 //     [MaxAttempts], [RetryFor] and [Deadline].
+//
+// The wait for a shared limit counts toward Deadline, but not toward Timeout. A step can have only one shared limit,
+// including that of its workflow. An interrupted step is not retried, and the run waits only a second for its
+// function, so one that ignores its context can outlast its undo.
 //
 // AsJob panics on any other option. Assign its result to a package-level variable, so that a mistake panics at
 // startup. If the options are not valid for a step, the run is parked before the step's first attempt.

@@ -85,7 +85,7 @@ const maxCases = 16
 
 // Select waits for any of 1 to 16 signals. It receives the oldest unread value among them, and returns the index
 // of its case. Other values remain for later steps. If no signal arrives within timeout, Select returns -1 and
-// [ErrTimeout]. A timeout of 0 means no limit.
+// [ErrTimeout]. A timeout of 0 means no limit. A Select that is waiting keeps its cases if a deploy changes them.
 func Select(r *Run, name string, timeout time.Duration, cases ...Case) (int, error) {
 	e := r.enter(name, kindSelect)
 	if e.State == stepNew {

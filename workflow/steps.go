@@ -20,7 +20,7 @@ import (
 // does: see [banyan.RemoteError].
 //
 // An error does not prove that f has had no effect, so the step's [Undo] runs before Step returns one. Return a
-// definite refusal, such as a declined card, as a result.
+// definite refusal, such as a declined card, as a result. [place.Reply] does nothing in a step.
 func Step[I, O any](r *Run, name string, f func(context.Context, I) (O, error), input I, opts ...StepOption) (O, error) {
 	e := r.enter(name, kindStep)
 	return activity[I, O]{f: f, input: input, policy: r.policy(e, opts)}.run(r, e)

@@ -102,6 +102,10 @@ func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 //     and [RetryFor].
 //   - [place.Deadline] sets the default of [Deadline], except for undos.
 //
+// Rate also counts undos, and a wake-up that runs no step unless the run is canceled. With Shared, no step can have a
+// shared limit of its own. If the function of LimitBy panics, the run is parked. To let the running steps finish and
+// start no others, run "banyan job pause workflow/NAME".
+//
 // Define panics if opts includes [place.OnFailure] or [place.Interruptible]. To set options on a single step, use
 // [AsJob].
 func Jobs(opts ...place.JobOption) Option { return Option{jobs: opts} }
@@ -189,7 +193,7 @@ func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 //
 // In a handler of a saved process, the start commits with the turn, and in a db transaction with that: see
 // [place.Post]. Such a start becomes a [place.DeadLetter] if it is refused after the commit. Otherwise Start
-// returns when the run is durable.
+// returns when the run is durable. The run keeps the context values and the trace of its start.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	ctx = placeHooks.JoinTurn(ctx)
 	run := w.Of(id)
