@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
+	"github.com/banyan-go/banyan/internal/clusterhook"
 )
 
 var noon = time.Unix(1_000_000, 0)
@@ -263,7 +264,7 @@ func TestNewNamesReplaceTheGone(t *testing.T) {
 func TestManyForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &Cluster{core: newCore("me@h"), forgotten: map[banyan.Atom]declared{}, cfg: Config{Keep: time.Hour, NoLinks: true},
-			log: slog.New(slog.DiscardHandler)}
+			log: slog.New(slog.DiscardHandler), routed: &clusterhook.Members{}}
 		c.core.alive(rec(1, 5, 0, Up), "addr", noon)
 		for i := range 2 * maxForgotten {
 			c.forget(forgotten{banyan.Atom(fmt.Sprint(i)), 1})

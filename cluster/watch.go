@@ -12,7 +12,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/clusterhook"
-	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // backlog is how many events wait for a slow reader before a new snapshot takes their place.
@@ -138,9 +137,8 @@ func (c *Cluster) publish(events []Event) {
 	for w := range c.watchers {
 		w.put(events)
 	}
-	routed := nodelocal.Shared[clusterhook.Members](c.node)
 	for _, e := range events {
-		routed.Set(string(e.Member.Name), e.forRouters())
+		c.routed.Set(string(e.Member.Name), e.forRouters())
 	}
 }
 

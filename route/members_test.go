@@ -93,6 +93,7 @@ func TestNodesFollowTheCluster(t *testing.T) {
 		if err := c.Drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+		sim.Kill("c@sim")
 		expect(5 * time.Second)
 	})
 }

@@ -122,7 +122,7 @@ func (r *Router[S]) try(ctx context.Context, a banyan.Attempt, req balance.Reque
 	if r.cfg.onChange != nil {
 		defer r.tellChanges()
 	}
-	v := r.cfg.nodes.Version() // the user's: without the lock
+	v := r.cfg.nodes.Version()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(a.Tried) > 0 {
@@ -280,7 +280,7 @@ func (r *Router[S]) lookAside() {
 	r.busy = err == nil // else the node is full, or stops
 }
 
-// nodes asks the user's list of nodes. It gives mu away meanwhile, and has it again however that ends.
+// nodes lists the nodes. It gives mu away meanwhile, and has it again however that ends.
 func (r *Router[S]) nodes() []NodeInfo {
 	r.mu.Unlock()
 	defer r.mu.Lock()

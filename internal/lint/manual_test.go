@@ -19,7 +19,7 @@ func inManual(name string) bool {
 }
 
 // TestCodeInPages checks that each Go block of the manual appears, line by line, in a Go file of this repository, and
-// therefore compiles. ADRs are exempt because they record past designs, and so is docs/erlang.md.
+// therefore compiles. ADRs are exempt because they sketch designs, and so is docs/erlang.md.
 func TestCodeInPages(t *testing.T) {
 	var programs []string
 	for _, f := range readTree(t) {
@@ -98,14 +98,14 @@ func anchors(text string) map[string]bool {
 var goPath = regexp.MustCompile("`([\\w.*-]+(?:/[\\w.*-]+)+\\.go)`")
 
 // TestFilesInPages checks that the Go files that a page names exist. A path starts at the root of the repository, or
-// at the directory of the page. ADRs and the changelog are exempt because they describe older versions.
+// at the directory of the page. The changelog is exempt because it describes older versions.
 func TestFilesInPages(t *testing.T) {
 	found := func(dir, pattern string) bool {
 		matches, _ := filepath.Glob(filepath.Join(root, dir, pattern)) // goPath admits no malformed pattern
 		return len(matches) > 0
 	}
 	for _, f := range readTree(t) {
-		if path.Ext(f.path) != ".md" || f.path == "CHANGELOG.md" || strings.HasPrefix(f.path, "docs/adr/") {
+		if path.Ext(f.path) != ".md" || f.path == "CHANGELOG.md" {
 			continue
 		}
 		for i, line := range f.lines() {

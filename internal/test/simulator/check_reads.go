@@ -39,7 +39,7 @@ func (a *analysis) checkReads() {
 
 // expiredAtSnapshot reports whether a read may find no state, although the snapshot has found that of a turn.
 func (a *analysis) expiredAtSnapshot(last *execution, r read) bool {
-	const recheck = 5 * second // for which docs/entities.md lets an entity answer after a wrong clock
+	const recheck = 5 * second // for which an entity may answer after a wrong clock: see docs/internals/entities.md
 	isFinalSession := declarationOf(r.process) == session && a.final.heads[r.process] == last.id
 	if !isFinalSession || r.period.to-last.period.from < sessionLife {
 		return false

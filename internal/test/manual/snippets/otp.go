@@ -24,16 +24,6 @@ func PoolWithBackoff(newWorker func(context.Context, *banyan.Self) (*Reader, err
 	return pool
 }
 
-// RemoveChild is in supervision.md.
-func RemoveChild(ctx context.Context, tenants supervisor.Ref, connect func(context.Context, *banyan.Self) (*Reader, error)) error {
-	pid, err := supervisor.StartChild(ctx, tenants, supervisor.Worker("acme", connect, supervisor.Backoff(time.Second, time.Minute)))
-	if err != nil {
-		return err
-	}
-	err = supervisor.TerminatePID(ctx, tenants, pid)
-	return err
-}
-
 // Key is in wire.md.
 type Key struct {
 	name string
