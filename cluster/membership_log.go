@@ -89,7 +89,7 @@ func (c *Cluster) tellNewcomer(name banyan.Atom) {
 		list := c.newcomers
 		c.newcomers = nil
 		c.mu.Unlock()
-		c.log.Info("joined the cluster", "members", some(list))
+		c.log.Info("members joined", "members", some(list))
 	})
 }
 

@@ -57,7 +57,7 @@ func TestLogTellsWhoComesAndGoes(t *testing.T) {
 				t.Errorf("two nodes say of n03\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 			}
 		}
-		expect(`INFO msg="joined the cluster" members="n02@sim, n03@sim"`, `INFO msg="joined the cluster" members=n03@sim`)
+		expect(`INFO msg="members joined" members="n02@sim, n03@sim"`, `INFO msg="members joined" members=n03@sim`)
 
 		w.sim.Kill("n03@sim")
 		w.await(w.c["n02@sim"], settled, "n03 unreachable", is("n03@sim", cluster.Up, cluster.Unreachable))
@@ -67,7 +67,7 @@ func TestLogTellsWhoComesAndGoes(t *testing.T) {
 		w.sim.Restart("n03@sim")
 		w.start("n03@sim")
 		w.awaitAll(settled)
-		joined := `INFO msg="joined the cluster" members=n03@sim`
+		joined := `INFO msg="members joined" members=n03@sim`
 		expect(joined, joined)
 
 		if err := w.c["n03@sim"].Drain(t.Context()); err != nil {

@@ -138,16 +138,11 @@ func (c *Cluster) publish(events []Event) {
 		w.put(events)
 	}
 	for _, e := range events {
-		c.routed.Set(string(e.Member.Name), e.forRouters())
+		// A member that has left keeps its zone, because it may still be connected and have workers.
+		if m := e.Member; e.Kind == Forgotten {
+			c.routed.Remove(string(m.Name))
+		} else {
+			c.routed.Set(string(m.Name), clusterhook.Member{Zone: m.Zone, Weight: m.Weight})
+		}
 	}
-}
-
-// forRouters describes the member after the event.
-func (e Event) forRouters() clusterhook.Member {
-	m := e.Member
-	if e.Kind == Forgotten || m.State.Over() {
-		return clusterhook.Member{}
-	}
-	isRelayed := m.Reach == Indirect && m.Via != ""
-	return clusterhook.Member{Zone: m.Zone, Weight: m.Weight, Suspect: m.Reach != Reachable && !isRelayed}
 }

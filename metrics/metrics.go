@@ -100,7 +100,7 @@ var (
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
 	outboxCompleted = desc("outbox_completed_total", "Posts that this node delivered, and jobs that succeeded on it.", "type")
 	outboxFailures  = desc("outbox_failures_total", "Failed attempts to deliver a post or a reminder, or to run a job.")
-	deadLetters     = desc("dead_letters", "Dead letters in the whole cluster, up to 1,000. Aggregate with max, not sum.")
+	deadLetters     = desc("dead_letters", "Dead letters in the shards that this node holds or replicates, up to 1,000. Aggregate with max, not sum.")
 )
 
 const (

@@ -15,7 +15,7 @@
 //
 // A [Router] is a banyan.Dest, so Call and Cast accept it. It is also a banyan.Many of all usable targets:
 // banyan.CallAll calls all of them, [Gather] waits for the first few replies, and [Broadcast] casts to all. The default
-// [Policy] is [Adaptive]. Every policy avoids draining and suspect nodes, respects [Locality], temporarily
+// [Policy] is [Adaptive]. Every policy avoids draining nodes, respects [Locality], temporarily
 // ejects failing or silent targets ([Ejection]), and ramps up new ones ([SlowStart]). A policy that looks at load also
 // avoids a target that returns more errors than the others.
 //

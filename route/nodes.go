@@ -19,18 +19,14 @@ type State uint8
 const (
 	Up       State = iota
 	Draining       // it is leaving: what is there may finish, nothing new
-	Suspect        // it may be dead: nothing new while there are others
 )
 
 // String is the state's name.
 func (s State) String() string {
-	switch s {
-	case Up:
-		return "up"
-	case Draining:
+	if s == Draining {
 		return "draining"
 	}
-	return "suspect"
+	return "up"
 }
 
 // NodeInfo is what routers and pools want to know of a node.
@@ -57,11 +53,13 @@ type nodeSource interface {
 type nodesChanged struct{}
 
 // connectedNodes are this node and those that it is connected to, with what its cluster knows of them. A node that does
-// not answer stays until its connection is given up.
+// not answer stays until its connection is given up: avoiding it on a suspicion would reorder the casts of its keys.
 type connectedNodes struct {
 	n       *banyan.Node
 	foreign bool // Erlang nodes count too: they have servers for a router, but no workers for a pool
-	members *clusterhook.Members
+	// needsZones omits a node until the cluster has reported its zone, if this node is in a cluster.
+	needsZones bool
+	members    *clusterhook.Members
 
 	mu      sync.Mutex
 	version uint64     // of list; guarded by mu
@@ -85,15 +83,18 @@ func (c *connectedNodes) List() []NodeInfo {
 	}
 	names := append(connected(), c.n.Name())
 	slices.Sort(names)
-	list := make([]NodeInfo, len(names))
-	for i, name := range names {
-		member := c.members.Get(string(name))
-		list[i] = NodeInfo{Name: name, Zone: member.Zone, Weight: member.Weight}
-		if c.n.Draining(name) {
-			list[i].State = Draining
-		} else if member.Suspect {
-			list[i].State = Suspect
+	_, isInCluster := c.members.Get(string(c.n.Name()))
+	var list []NodeInfo
+	for _, name := range names {
+		member, isMember := c.members.Get(string(name))
+		if c.needsZones && isInCluster && !isMember {
+			continue
 		}
+		info := NodeInfo{Name: name, Zone: member.Zone, Weight: member.Weight}
+		if c.n.Draining(name) {
+			info.State = Draining
+		}
+		list = append(list, info)
 	}
 	c.version, c.list = version, list
 	return list

@@ -96,7 +96,9 @@ func newPoolServer(self *banyan.Self, c poolConfig) (*PoolServer, error) {
 		return nil, fmt.Errorf("pool %s: %w: its size is %d, it must not be negative", c.name, banyan.ErrBadArgument, c.plan.size)
 	}
 	if c.nodes == nil {
-		c.nodes = nodesOf(self.Node(), false)
+		nodes := nodesOf(self.Node(), false)
+		nodes.needsZones = c.plan.zones || c.plan.where != nil
+		c.nodes = nodes
 	}
 	registerOps(self.Node())
 	p := &PoolServer{

@@ -315,8 +315,8 @@ func (r *Router[S]) ask(ctx context.Context) (refs []banyan.Ref[S], v uint64, no
 	return refs, v, nodes, err
 }
 
-// set gives the group its members. A node that is not listed is lost; of suspects only, the suspects. The
-// same holds for the workers of a pool on nodes that drain, which serve until they have successors.
+// set gives the group its members. A node that is not listed is lost. If all workers of a pool are on nodes that
+// drain, they serve until they have successors.
 func (r *Router[S]) set(nodes []NodeInfo) {
 	if here, ok := stateOf(nodes, r.node.Name()); ok { // the node may have joined its cluster after New
 		r.group.SetZone(here.Zone)
@@ -334,7 +334,7 @@ func (r *Router[S]) set(nodes []NodeInfo) {
 			Closed: !known || info.State != Up,
 		}
 		if r.view != nil {
-			m.Hash, m.Slot, m.Reachable = r.slotHashes[pid], true, known && info.State != Suspect
+			m.Hash, m.Slot, m.Reachable = r.slotHashes[pid], true, known
 		}
 		open = open || !m.Closed
 		members = append(members, m)
@@ -343,7 +343,7 @@ func (r *Router[S]) set(nodes []NodeInfo) {
 		if open {
 			break
 		}
-		if info, known := stateOf(nodes, banyan.Atom(members[i].Node)); known && (info.State == Suspect || r.view != nil) {
+		if _, known := stateOf(nodes, banyan.Atom(members[i].Node)); known && r.view != nil {
 			members[i].Closed = false
 		}
 	}

@@ -108,10 +108,6 @@ func TestDraining(t *testing.T) {
 		if n := onB(); n != 0 {
 			t.Fatal(n)
 		}
-		nodes.Set(route.NodeInfo{Name: "a@sim", State: route.Draining}, route.NodeInfo{Name: "b@sim", State: route.Suspect})
-		if n := onB(); n != 40 {
-			t.Fatal(n, "a suspect is better than nothing")
-		}
 		nodes.Set(route.NodeInfo{Name: "a@sim", State: route.Draining}, route.NodeInfo{Name: "b@sim", State: route.Draining})
 		if _, err := banyan.Call(outside(a), r, job{}); !errors.Is(err, route.ErrNoTarget) {
 			t.Fatal(err)

@@ -57,6 +57,7 @@ func Cluster(t testing.TB, run func(self *banyan.Self) error, opts ...banyantest
 }
 
 // Start adds a node. It returns when the node has joined the cluster, and the program has returned or is waiting.
+// A roster first waits for its peers, so let some time pass before you use the children that follow it.
 func (s *Sim) Start(name string) *banyan.Node {
 	s.t.Helper()
 	s.Sim.Start(name)

@@ -39,7 +39,7 @@ func (ts *terminals) start(name string, args ...string) *harness.Process {
 	command.Args = append([]string{command.Args[0], "-node", name}, args...)
 	p, err := ts.group.Start(command)
 	harness.Check(ts.t, err)
-	ts.expect(p, `joined the cluster|starting alone`)
+	ts.expect(p, `joined the cluster|members joined|starting alone`)
 	return p
 }
 

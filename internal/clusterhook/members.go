@@ -7,11 +7,10 @@ import (
 	"sync/atomic"
 )
 
-// Member is what routers and pools use of a member. The zero value describes a node that is none.
+// Member is what routers and pools use of a member.
 type Member struct {
-	Zone    string
-	Weight  float64
-	Suspect bool // it may be dead
+	Zone   string
+	Weight float64
 }
 
 // Members is a node-local value that package cluster keeps current. Its methods do not block.
@@ -26,27 +25,39 @@ type Members struct {
 // Version increases with each change.
 func (m *Members) Version() uint64 { return m.version.Load() }
 
-// Get returns the member of a name.
-func (m *Members) Get(name string) Member {
+// Get returns the member of a name, if there is one.
+func (m *Members) Get(name string) (Member, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.byName[name]
+	member, ok := m.byName[name]
+	return member, ok
 }
 
-// Set changes a member, or removes it if given the zero value.
+// Set adds or changes a member.
 func (m *Members) Set(name string, member Member) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.byName[name] == member {
+	if old, ok := m.byName[name]; ok && old == member {
 		return
 	}
 	if m.byName == nil {
 		m.byName = map[string]Member{}
 	}
 	m.byName[name] = member
-	if member == (Member{}) {
+	m.changed()
+}
+
+// Remove removes a member.
+func (m *Members) Remove(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if _, ok := m.byName[name]; ok {
 		delete(m.byName, name)
+		m.changed()
 	}
+}
+
+func (m *Members) changed() {
 	m.version.Add(1)
 	for notify := range m.watchers {
 		(*notify)()

@@ -2,7 +2,10 @@
 
 package balance
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // candidates are those among whom the policy chooses: fit, and near if that is wanted and does not cost too much.
 func (g *Group[K]) candidates(now time.Duration) []*Target[K] {
@@ -11,7 +14,13 @@ func (g *Group[K]) candidates(now time.Duration) []*Target[K] {
 	}
 	all := g.tiers[Anywhere]
 	for near := g.opts.Near; near > Anywhere; near-- {
-		if in := g.tiers[near]; len(in) > 0 && (len(in) == len(all) || load(now, in) <= g.opts.Slack*load(now, all)) {
+		in := g.tiers[near]
+		if len(in) == 0 {
+			continue
+		}
+		// Idle targets look loaded if their weights are lower than those of the others.
+		isIdle := !slices.ContainsFunc(in, func(t *Target[K]) bool { return t.queue(now) > 0 })
+		if isIdle || len(in) == len(all) || load(now, in) <= g.opts.Slack*load(now, all) {
 			return in
 		}
 	}

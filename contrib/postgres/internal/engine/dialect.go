@@ -20,7 +20,7 @@ type dialect struct {
 	commit func(e *Engine, c *external.Commit) []statement
 }
 
-// firstSchema is what both servers have. docs/postgres.md describes the tables.
+// firstSchema is what both servers have.
 func firstSchema(storage string) []string {
 	return []string{
 		`CREATE SEQUENCE IF NOT EXISTS @versions`,
