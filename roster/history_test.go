@@ -327,8 +327,8 @@ var bugs = inject.Switched{
 	},
 	"remove an idle key that has casts": {
 		File:    "roster/demand.go",
-		Correct: "|| c.parcel != nil &&",
-		Broken:  "|| !BUG && c.parcel != nil &&",
+		Correct: "hasCasts := ",
+		Broken:  "hasCasts := !BUG && ",
 	},
 	"never drop a missing node": {
 		File:    "roster/view.go",

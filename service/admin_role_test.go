@@ -47,7 +47,7 @@ func TestFollowingTheRemedyShowsValues(t *testing.T) {
 		}
 		return body
 	}
-	remedy := regexp.MustCompile(`restart the service with (\S+) (\w+)`).FindStringSubmatch(openRun(http.StatusForbidden, args...))
+	remedy := regexp.MustCompile(`restart the node with (\S+) (\w+)`).FindStringSubmatch(openRun(http.StatusForbidden, args...))
 	if remedy == nil {
 		t.Fatal("the refusal names no flag")
 	}

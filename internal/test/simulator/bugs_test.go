@@ -264,7 +264,7 @@ var injectedBugs = map[string]injectedBug{
 		"durable: pebble.Sync}", "durable: &pebble.WriteOptions{Sync: !BUG}}",
 		func(s *Scenario) bool { return !s.Engine && s.does(powerFault) }, commitLost, uncommittedCause, neverHappened, stateVanished, nodeDown),
 	"queued-casts-do-not-follow": bug("place/activation.go",
-		"a.self.Inherit(left)", "if !BUG { a.self.Inherit(left) }",
+		"hooks.Inherit(a.self, left)", "if !BUG { hooks.Inherit(a.self, left) }",
 		nil, castLost),
 	"jump-of-clock-is-followed": bug("internal/wallclock/clock.go",
 		"now.Time = steady", "if !BUG { now.Time = steady }",

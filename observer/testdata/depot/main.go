@@ -7,8 +7,8 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -22,7 +22,6 @@ const (
 	labels      = 137
 	barcodeRows = 150_000
 )
-
 
 type parcel struct{ Address string }
 

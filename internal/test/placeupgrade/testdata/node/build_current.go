@@ -4,7 +4,12 @@
 
 package main
 
-import "github.com/banyan-go/banyan"
+import (
+	"context"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
+)
 
 // This file has the code that compiles only with this tree.
 
@@ -19,4 +24,9 @@ var defaults = Added{Tier: 7}
 // castCredit is a cast that commits with its turn.
 func castCredit(self *banyan.Self, wallet string, m Credit) error {
 	return banyan.Cast(self, wallets.Of(wallet), m)
+}
+
+func pendingJobs(ctx context.Context, node banyan.Atom, name string) ([]ops.Work, error) {
+	list, _, err := ops.PlaceAt(node).Work(ctx, ops.WorkFilter{Name: name}, 10)
+	return list, err
 }

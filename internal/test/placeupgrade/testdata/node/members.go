@@ -175,8 +175,7 @@ func bill(ctx context.Context, b Bill) error {
 
 // pendingBills returns the arguments of some jobs that are stored in the shards of a node.
 func pendingBills(ctx context.Context, r *http.Request) (any, error) {
-	node := banyan.Atom(r.PathValue("node"))
-	list, _, err := place.At(node).Work(ctx, place.WorkFilter{Name: "bill"}, 10)
+	list, err := pendingJobs(ctx, banyan.Atom(r.PathValue("node")), "bill")
 	var args []string
 	for _, w := range list {
 		args = append(args, w.JSON)
