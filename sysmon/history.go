@@ -103,7 +103,7 @@ func (r *remembered) last(now time.Time, window time.Duration, steps int) measur
 	}
 	h.Series = make([]measure.Series, len(measures))
 	for i := range measures {
-		h.Series[i] = measure.Series{measures[i].Measure, make([]float64, steps)}
+		h.Series[i] = measure.Series{Measure: measures[i].Measure, Values: make([]float64, steps)}
 	}
 	at := 0
 	for i := range steps {

@@ -106,7 +106,7 @@ func (k *keeper) Handle(ctx context.Context, r slog.Record) error {
 	if len(text) > keepText {
 		text = strings.ToValidUTF8(text[:keepText], "") + "..."
 	}
-	x := measure.LogRecord{r.Time, r.Level, text}
+	x := measure.LogRecord{At: r.Time, Level: r.Level, Text: text}
 	recorded.Lock()
 	if len(recorded.list) < keepRecords {
 		recorded.list = append(recorded.list, x)
