@@ -81,7 +81,7 @@ func gathering(t *testing.T, f func(o *oneRead)) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		port := tr.port.(transport.Port)
+		port := tr.port
 		l := tr.newLink(holdConn{}, peerOf(rawSide("x@h", "")))
 		port.Up(l)
 		defer port.Down(l, banyan.ErrNoConnection)
