@@ -236,7 +236,7 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 				return explain(nodes[0], err)
 			}
 			if !pause && !all {
-				if types, _ := nodes[:1].Jobs(ctx); ops.IsPaused(types, ops.AllWork) {
+				if types, _ := nodes.Jobs(ctx); ops.IsPaused(types, ops.AllWork) {
 					c.PrintErrln(`banyan: all work is paused too, so these jobs keep waiting until "banyan job resume --all"`)
 				}
 			}
