@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/hint"
 	"github.com/banyan-go/banyan/internal/transport"
 )
 
@@ -131,7 +133,10 @@ func TestGatheredMessagesForTheDead(t *testing.T) {
 			t.Fatal(err)
 		}
 		var late []any
-		defer n.OnLateCast(func(pid PID, m any) {
+		defer n.onLateCast(func(pid PID, m any, _ carry.Set) {
+			if hinted, ok := m.(hint.Late); ok {
+				m = hinted.Term
+			}
 			if pid != to.PID() {
 				t.Error(pid)
 			}

@@ -24,9 +24,8 @@ import (
 // which it then parses; see [Config] for their meaning. It also defines -port, -tls, -observer and -admin-role, each
 // unless the program already has a flag of that name.
 //
-// -observer is an address on which the node serves the pages of package
-// observer, with the link that it prints. That link gives the role of -admin-role, by default viewer.
-// The banyan command works without a flag.
+// -observer is an address on which the node serves the pages of package observer. The node prints a link to them, which
+// gives the role of -admin-role, by default viewer. The banyan command works without a flag.
 //
 // If run returns nil, its process stays alive, keeps its links and tables, and discards messages. On SIGTERM or
 // Ctrl-C the node drains for up to 20 seconds, and the program exits with status 0. It exits with status 1 if the
@@ -78,13 +77,9 @@ func parseFlags(flags *flag.FlagSet, args []string) (c Config, options mainOptio
 	return c, options
 }
 
-func (o *mainOptions) setRole(name string) error {
-	for o.role = observer.Viewer; o.role <= observer.Operator; o.role++ {
-		if o.role.String() == name {
-			return nil
-		}
-	}
-	return errors.New("use viewer, inspector or operator")
+func (o *mainOptions) setRole(name string) (err error) {
+	o.role, err = friend.Of[observer.Observer]().ParseRole(name)
+	return err
 }
 
 func serve(c Config, options mainOptions, run func(*banyan.Self) error) error {

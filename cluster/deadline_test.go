@@ -13,8 +13,8 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/erlio"
-	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -68,10 +68,10 @@ func waysToWait(pid banyan.PID) map[string]func(context.Context) {
 		"rpc.Async":        func(c context.Context) { rpc.Async[int](c, node, "m", "f").Await(c) },
 		"supervisor.Count": func(c context.Context) { supervisor.Count(c, sup) },
 		"supervisor.Stop":  func(c context.Context) { supervisor.Stop(c, sup, banyan.ErrNormal) },
-		"ets.Inspect":      func(c context.Context) { ets.Inspect(c, node) },
+		"ops.ReadTables":   func(c context.Context) { ops.ReadTables(c, node) },
 		"erlio.PutChars":   func(c context.Context) { erlio.PutChars(c, pid, "x") },
 		"erlio.GetLine":    func(c context.Context) { erlio.GetLine(c, pid, "x") },
-		"cluster.At":       func(c context.Context) { friend.Of[cluster.Cluster]().At(node).Members(c) },
+		"cluster.At":       func(c context.Context) { ops.ClusterAt[cluster.Member](node).Members(c) },
 		"rpc.MultiCall": func(c context.Context) {
 			for range rpc.MultiCall[int](c, []banyan.Atom{node, node}, "m", "f") {
 			}

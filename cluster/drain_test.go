@@ -11,7 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A node that quiesces stays a member, and comes back into service; drained it leaves. All of it by request from another node.
@@ -19,7 +19,7 @@ func TestQuiesceAndUndrain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 3)
 		w.awaitAll(settled)
-		one, two := w.sim.Node("n01@sim"), friend.Of[cluster.Cluster]().At("n02@sim")
+		one, two := w.sim.Node("n01@sim"), ops.ClusterAt[cluster.Member]("n02@sim")
 		ctx := banyan.Within(one.Context(t.Context()), 10*time.Second)
 		if err := two.Quiesce(ctx); err != nil {
 			t.Fatal(err)
@@ -142,10 +142,10 @@ func TestForgetReachesAll(t *testing.T) {
 		w.sim.Isolate("n03@sim")
 		w.await(w.c["n01@sim"], settled, "n03 unreachable", is("n03@sim", cluster.Up, cluster.Unreachable))
 		ctx := banyan.Within(w.sim.Node("n02@sim").Context(t.Context()), 5*time.Second)
-		if err := friend.Of[cluster.Cluster]().At("n01@sim").Forget(ctx, "n04@sim"); err != nil {
+		if err := ops.ClusterAt[cluster.Member]("n01@sim").Forget(ctx, "n04@sim"); err != nil {
 			t.Fatal(err)
 		}
-		if err := friend.Of[cluster.Cluster]().At("n01@sim").Forget(ctx, "nobody@sim"); !errors.Is(err, cluster.ErrUnknown) {
+		if err := ops.ClusterAt[cluster.Member]("n01@sim").Forget(ctx, "nobody@sim"); !errors.Is(err, cluster.ErrUnknown) {
 			t.Errorf("of nobody: %v", err)
 		}
 		down := is("n04@sim", cluster.Down, cluster.Unreachable)

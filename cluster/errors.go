@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 var (
@@ -18,7 +19,7 @@ var (
 	// ErrUndrained: the node was taken back into service while it drained.
 	ErrUndrained = errors.New("the node was taken back into service")
 	// ErrNoCluster: the node takes no part in a cluster, or has left it.
-	ErrNoCluster = errors.New("the node is not a cluster member")
+	ErrNoCluster = ops.ErrNoCluster
 	// ErrUnknown: there is no member of that name.
 	ErrUnknown = errors.New("no member of that name")
 	// ErrReachable: the member answers, so it cannot be declared down. Stop or drain it.

@@ -78,8 +78,8 @@ func (c *Cluster) catchUp(peer banyan.Atom) {
 	for name, d := range c.forgotten {
 		list = append(list, forgotten{name, uint64(d.upTo)})
 	}
-	for _, m := range c.core.members() {
-		if m.State == Left { // the peer may have been stopped then, and still expect it
+	for _, lives := range c.core.names {
+		if m, ok := lives.member(); ok && m.State == Left { // the peer may have been stopped then, and still expect it
 			list = append(list, forgotten{Name: m.Name})
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // finds is a Discovery that finds something after a while.
@@ -217,11 +217,11 @@ func TestHooksThatHangOrPanic(t *testing.T) {
 		c.OnDrain(func(context.Context) error { panic("boom") })
 		c.OnDrain(func(context.Context) error { <-time.After(time.Minute); return nil })
 		ctx := banyan.Within(w.sim.Node("n01@sim").Context(t.Context()), 10*time.Second)
-		err := friend.Of[cluster.Cluster]().At("n02@sim").Quiesce(ctx)
+		err := ops.ClusterAt[cluster.Member]("n02@sim").Quiesce(ctx)
 		if err == nil || !strings.Contains(err.Error(), "boom") || strings.Count(err.Error(), "TestHooksThatHangOrPanic") != 2 || called != 1 {
 			t.Errorf("%v; the last one was called %d times", err, called)
 		}
-		if err := friend.Of[cluster.Cluster]().At("n02@sim").Undrain(ctx); err != nil {
+		if err := ops.ClusterAt[cluster.Member]("n02@sim").Undrain(ctx); err != nil {
 			t.Error(err)
 		}
 		<-time.After(time.Minute)
@@ -245,9 +245,9 @@ func TestDrainEndsWithItsCaller(t *testing.T) {
 		one := w.sim.Node("n01@sim").Context(t.Context())
 		ask := func(d time.Duration, leave bool) error {
 			if leave {
-				return friend.Of[cluster.Cluster]().At("n02@sim").Drain(banyan.Within(one, d))
+				return ops.ClusterAt[cluster.Member]("n02@sim").Drain(banyan.Within(one, d))
 			}
-			return friend.Of[cluster.Cluster]().At("n02@sim").Quiesce(banyan.Within(one, d))
+			return ops.ClusterAt[cluster.Member]("n02@sim").Quiesce(banyan.Within(one, d))
 		}
 		for _, leave := range []bool{false, true} {
 			if err := ask(5*time.Second, leave); err == nil || errors.Is(err, banyan.ErrTimeout) || !strings.Contains(err.Error(), "till") {

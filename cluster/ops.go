@@ -14,7 +14,7 @@ import (
 // cluster.
 type opsBackend struct{ c *Cluster }
 
-func (b opsBackend) server() remote { return internals{}.At(b.c.node.Name()) }
+func (b opsBackend) server() ops.Cluster[Member] { return ops.ClusterAt[Member](b.c.node.Name()) }
 
 func (b opsBackend) Drain(ctx context.Context) error   { return b.server().Quiesce(ctx) }
 func (b opsBackend) Undrain(ctx context.Context) error { return b.server().Undrain(ctx) }

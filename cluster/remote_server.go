@@ -36,13 +36,8 @@ type remoteServer struct {
 func init() {
 	banyan.RegisterType[Member]()
 	banyan.RegisterType[Load]()
-	banyan.RegisterType[Info]()
+	ops.RegisterMember[Member]()
 	banyan.RegisterType[forgotten]()
-	banyan.RegisterCall[membersQuery]("banyan_cluster_members")
-	banyan.RegisterCall[infoQuery]("banyan_cluster_info")
-	banyan.RegisterCall[drainQuery]("banyan_cluster_drain")
-	banyan.RegisterCall[undrainQuery]("banyan_cluster_undrain")
-	banyan.RegisterCall[forgetQuery]("banyan_cluster_forget")
 	banyan.RegisterCast[forgetNote]("banyan_cluster_forget_note")
 	banyan.RegisterError("cluster.left", ErrLeft)
 	banyan.RegisterError("cluster.undrained", ErrUndrained)
@@ -154,65 +149,41 @@ func (s *remoteServer) later(self *banyan.Self, waits, reserve time.Duration, do
 	}()
 }
 
-// membersQuery asks for all members.
-type membersQuery struct{}
+var _ ops.MemberServer[Member] = (*remoteServer)(nil)
 
-// Call gives them.
-func (membersQuery) Call(s *remoteServer, _ *banyan.Self) ([]Member, error) {
+func (s *remoteServer) Members() []Member {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
-	return s.c.core.members(), nil
+	return s.c.core.members()
 }
 
-// infoQuery asks for what a node says of itself.
-type infoQuery struct{}
-
-// Call gives it.
-func (infoQuery) Call(s *remoteServer, _ *banyan.Self) (Info, error) {
+func (s *remoteServer) Describe() ops.MemberInfo[Member] {
 	n := s.c.node
-	i := Info{Member: s.c.Self(), Cluster: s.c.cfg.Cluster, Began: s.began, OSPID: os.Getpid(), Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH,
-		MaxProcesses: n.MaxProcesses(), Links: slices.Sorted(slices.Values(n.Nodes()))}
-	if b, ok := debug.ReadBuildInfo(); ok {
-		i.Program = b.Path
+	info := ops.MemberInfo[Member]{
+		Member: s.c.Self(), Cluster: s.c.cfg.Cluster, Began: s.began,
+		OSPID: os.Getpid(), Go: runtime.Version(), System: runtime.GOOS + "/" + runtime.GOARCH,
+		MaxProcesses: n.MaxProcesses(), Links: slices.Sorted(slices.Values(n.Nodes())),
 	}
-	return i, nil
+	if build, ok := debug.ReadBuildInfo(); ok {
+		info.Program = build.Path
+	}
+	return info
 }
 
-// drainQuery has the node drain.
-type drainQuery struct {
-	Leave bool
-	Waits time.Duration // how long the caller waits for the answer; zero: it does not say
-}
-
-// answerTime is what is left of that for the answer.
+// answerTime is the part of a caller's timeout that is reserved for the answer.
 const answerTime = time.Second / 2
 
-// Call begins it; the answer comes when it is done, or in time to say what it waits for.
-func (m drainQuery) Call(s *remoteServer, self *banyan.Self) (banyan.Atom, error) {
-	if m.Leave {
-		s.later(self, m.Waits, leaveTime+answerTime, s.c.drainIfQuiet)
+func (s *remoteServer) Drain(self *banyan.Self, leave bool, timeout time.Duration) {
+	if leave {
+		s.later(self, timeout, leaveTime+answerTime, s.c.drainIfQuiet)
 	} else {
-		s.later(self, m.Waits, answerTime, s.c.Quiesce)
+		s.later(self, timeout, answerTime, s.c.Quiesce)
 	}
-	return done, nil
 }
 
-// undrainQuery takes the node back into service.
-type undrainQuery struct{}
+func (s *remoteServer) Undrain(self *banyan.Self) { s.later(self, 0, 0, s.c.Undrain) }
 
-// Call begins it.
-func (undrainQuery) Call(s *remoteServer, self *banyan.Self) (banyan.Atom, error) {
-	s.later(self, 0, 0, s.c.Undrain)
-	return done, nil
-}
-
-// forgetQuery has the node forget another one.
-type forgetQuery struct{ Name banyan.Atom }
-
-// Call does it.
-func (m forgetQuery) Call(s *remoteServer, _ *banyan.Self) (banyan.Atom, error) {
-	return done, s.c.Forget(m.Name)
-}
+func (s *remoteServer) Forget(name banyan.Atom) error { return s.c.Forget(name) }
 
 // forgetNote tells what was forgotten elsewhere.
 type forgetNote struct{ List []forgotten }

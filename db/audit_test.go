@@ -22,7 +22,7 @@ func TestAuditRecordFormat(t *testing.T) {
 }
 
 func auditedActions(p *party, i Inspector) (list []string) {
-	for r, err := range i.Audit(p.sim.Node(string(i.node)).Context(p.t.Context()), time.Time{}) {
+	for r, err := range i.Audit(p.sim.Node(string(i.ops.Node)).Context(p.t.Context()), time.Time{}) {
 		if err != nil {
 			p.t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/disk"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/dberr"
 )
 
 var (
@@ -44,7 +45,7 @@ var (
 	// two an empty folder, or keep their nodes apart.
 	ErrOtherDatabase = errors.New("the node serves another database")
 	// ErrClosed: the database was closed.
-	ErrClosed = errors.New("the database is closed")
+	ErrClosed = dberr.ErrClosed
 	// ErrDead: the disk failed, and the database has stopped on this node. It resumes automatically when the disk
 	// works again: see DB.Done, and ErrDamaged for the exception. Acknowledged commits are on the disk. Transactions
 	// continue through the other nodes if these have a quorum, and otherwise fail with it and the cause, such as ENOSPC.

@@ -4,15 +4,16 @@ package db
 
 import (
 	"errors"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -25,27 +26,30 @@ func TestViewOfARestartedNode(t *testing.T) {
 		p.start(p.names...)
 		d := p.dbs["n2@sim"]
 		tab := table[int, []byte](t, d, "rows")
-		update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, make([]byte, 3*pieceBytes)) })
-		ctx, server := databaseOf(d).member.node.Context(t.Context()), inspected(At("n1@sim"))
-		afterRestart := func() (view, uint64) {
+		update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, make([]byte, 3*ops.BackupPieceBytes)) })
+		ctx := databaseOf(d).member.node.Context(t.Context())
+		afterRestart := func() (view, io.Reader) {
 			if err := p.dbs["n1@sim"].Close(); err != nil {
 				t.Fatal(err)
 			}
 			p.start("n1@sim")
 			pause(ctx, 2*time.Second)
 			v, err := databaseOf(d).shards[txn.GroupOf(tab.at(1))].view(ctx, false)
-			piece, err2 := banyan.Call(ctx, server, backupCall{})
+			backup, w := io.Pipe()
+			t.Cleanup(func() { backup.Close() })
+			go func() { w.CloseWithError(At("n1@sim").Backup(ctx, w)) }()
+			_, err2 := backup.Read(make([]byte, 1)) // the second piece is not requested yet
 			if err != nil || err2 != nil {
 				t.Fatal(err, err2)
 			}
-			return v, piece.ID
+			return v, backup
 		}
 		v, backup := afterRestart()
 		afterRestart()
 		if _, err := v.get(ctx, tab.at(1)); !errors.Is(err, errViewOver) {
 			t.Errorf("a read in the view of before ends with %v", err)
 		}
-		if _, err := banyan.Call(ctx, server, backupCall{backup}); err == nil {
+		if _, err := io.Copy(io.Discard, backup); err == nil {
 			t.Error("the backup of before goes on")
 		}
 	})

@@ -33,6 +33,6 @@ func (c *changes) tell() {
 	}
 }
 
-// Changes returns a latch that opens when this node next learns that the holder of any name has changed, including
+// NameChanges returns a latch that opens when this node next learns that the holder of any name has changed, including
 // when a node is declared down. To miss no change, call it before [Names.WhereIs]. The latch may open spuriously.
-func (n *Names) Changes() *pace.Latch { return databaseOf(n.db).names.changes.wait() }
+func (internals) NameChanges(n *Names) *pace.Latch { return databaseOf(n.db).names.changes.wait() }

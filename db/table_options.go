@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // TableOption is an option of NewTable. Tables that exist must be opened with the options that they were created with,
@@ -42,32 +43,19 @@ type tableOption func(*tableOptions) error
 func (f tableOption) apply(o *tableOptions) error { return f(o) }
 
 // Storage says where the rows of a table are kept.
-type Storage byte
+type Storage = ops.Storage
 
 // The kinds of storage.
 const (
 	// Disk: on the disk, with what is read often in memory.
-	Disk Storage = iota
+	Disk = ops.Disk
 	// RAM: in memory only, of the nodes that have a replica. A node that is started anew gets its replica from the others. When a majority of a group's voters has ended at
 	// once, what was in the group is lost: the table is there, the rows are not, and DB.OnLost tells so. With one voter, as on one or two nodes, its end is enough. A transaction that also writes to tables on the disk is as durable as each of them: after a
 	// crash the rows on the disk are there, and those in memory are not.
-	RAM
+	RAM = ops.RAM
 	// DiskRAM: on the disk, and besides as a whole in memory, from where Dirty reads.
-	DiskRAM
+	DiskRAM = ops.DiskRAM
 )
-
-// String implements fmt.Stringer.
-func (s Storage) String() string {
-	switch s {
-	case Disk:
-		return "disk"
-	case RAM:
-		return "ram"
-	case DiskRAM:
-		return "disk+ram"
-	}
-	return fmt.Sprintf("storage %d", byte(s))
-}
 
 // Stored says where the rows of a table are kept; without it, on the disk.
 func Stored(s Storage) TableOption {

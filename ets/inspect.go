@@ -8,30 +8,12 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/etstext"
 )
 
-// Inspector looks at the tables of a node, this one or another, without knowing their types: for operators. It is a process of
-// that node, which ends when it is closed or not asked for a minute, and reads one table at a time. Everything is a call.
-type Inspector struct{ ref banyan.Ref[*inspector] }
-
-// RowText is a row, for people and for programs that do not know its types.
-type RowText struct {
-	// Key and Value are JSON. What encoding/json does not take, or would leave out (unexported fields), is a string of what
-	// fmt prints.
-	Key, Value string
-	// Cut tells that one of them is a string of only the beginning, because it was longer than asked for.
-	Cut bool
-}
-
-// Window is which rows of a table are read, and how much of each.
-type Window struct {
-	// From and Before bound the keys of an ordered table, as JSON; a string key needs no quotes. "": no bound.
-	From, Before string
-	// Skip is the number of rows to pass over first.
-	Skip int
-	// Bytes is the length of a key or value from which on it is cut. Default 4096, at most 64 KiB.
-	Bytes int
-}
+// inspection reads the tables of a node without knowing their types, one table at a time. It has a process on that
+// node, which exits when the inspection is closed, or is not used for a minute.
+type inspection struct{ ref banyan.Ref[*inspector] }
 
 const (
 	inspectorName = "ets_inspector"
@@ -43,24 +25,23 @@ const (
 	mostBytes     = 64 << 10
 )
 
-// Inspect starts an Inspector on a node; "" is the own one. ctx must carry the own node, see banyan.Node.Context. Errors: those of
-// banyan.SpawnAt.
-func Inspect(ctx context.Context, node banyan.Atom) (Inspector, error) {
+// Inspect starts an inspection of a node; "" is the local one. The errors are those of banyan.SpawnAt.
+func (internals) Inspect(ctx context.Context, node banyan.Atom) (inspection, error) {
 	ref, err := banyan.SpawnAt[*inspector](ctx, node, inspectorName)
 	if err != nil {
-		return Inspector{}, opError("inspect", "", err)
+		return inspection{}, opError("inspect", "", err)
 	}
-	return Inspector{ref}, nil
+	return inspection{ref}, nil
 }
 
 // Tables gives the statistics of all tables of the node, in no order.
-func (i Inspector) Tables(ctx context.Context) ([]Stats, error) {
+func (i inspection) Tables(ctx context.Context) ([]Stats, error) {
 	return banyan.Call(ctx, i.ref, askTables{})
 }
 
-// Rows calls f for the rows of a table until it returns false; what All promises holds, if nobody else uses the Inspector
+// Rows calls f for the rows of a table until it returns false; what All promises holds, if nobody else uses the inspection
 // meanwhile. Errors: ErrNoTable, ErrAccess if the table is private, ErrBounds.
-func (i Inspector) Rows(ctx context.Context, table banyan.Atom, w Window, f func(RowText) bool) error {
+func (i inspection) Rows(ctx context.Context, table banyan.Atom, w etstext.Window, f func(etstext.Row) bool) error {
 	if _, err := banyan.Call(ctx, i.ref, openText{table, w.From, w.Before, w.Bytes}); err != nil {
 		return err
 	}
@@ -86,7 +67,7 @@ func (i Inspector) Rows(ctx context.Context, table banyan.Atom, w Window, f func
 }
 
 // Close ends it.
-func (i Inspector) Close(ctx context.Context) { _ = banyan.Cast(ctx, i.ref, closeText{}) } // it would end anyway
+func (i inspection) Close(ctx context.Context) { _ = banyan.Cast(ctx, i.ref, closeText{}) } // it would end anyway
 
 func init() {
 	banyan.RegisterSpawn(inspectorName, newInspector)
@@ -96,7 +77,7 @@ func init() {
 	banyan.RegisterCall[skipText]("ets_skip")
 	banyan.RegisterCast[closeText]("ets_close")
 	banyan.RegisterType[Stats]()
-	banyan.RegisterType[RowText]("{}")
+	banyan.RegisterType[etstext.Row]("{}")
 	banyan.RegisterType[textPage]("{}")
 	banyan.RegisterError("ets.access", ErrAccess)
 	banyan.RegisterError("ets.bounds", ErrBounds)
@@ -191,7 +172,7 @@ func (m skipText) Call(i *inspector, _ *banyan.Self) (ok bool, _ error) {
 type nextText struct{}
 
 type textPage struct {
-	Rows []RowText
+	Rows []etstext.Row
 	More bool
 }
 

@@ -13,6 +13,7 @@ import (
 //
 // A table that is gone has no rows: Err tells it from one that is empty.
 type Reader[K comparable, V any] struct {
+	grant
 	core *core[K, V]
 	info *info
 	pass pass

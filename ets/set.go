@@ -57,7 +57,7 @@ func newOrdered[K comparable, V any](by banyan.Spawner, name banyan.Atom, o orde
 }
 
 func readerOf[K comparable, V any](c *core[K, V], i *info) Reader[K, V] {
-	return Reader[K, V]{c, i, i.readPass()}
+	return Reader[K, V]{core: c, info: i, pass: i.readPass()}
 }
 
 func tableOfCore[K comparable, V any](c *core[K, V], i *info) Table[K, V] {

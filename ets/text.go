@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/banyan-go/banyan/internal/etstext"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -14,7 +15,7 @@ import (
 type textReader interface {
 	// advance moves to the next row, if there is one, and row prints it.
 	advance() (more bool, err error)
-	row() RowText
+	row() etstext.Row
 }
 
 // rowsOfText reads the table of a core. It fetches the rows of one block and prints them one by one: none is printed that
@@ -97,7 +98,7 @@ func (t *rowsOfText[K, V]) advance() (more bool, err error) {
 	}
 }
 
-func (t *rowsOfText[K, V]) row() RowText {
+func (t *rowsOfText[K, V]) row() etstext.Row {
 	if t.isBag {
 		return textOf(t.page.rows[t.i].k, t.valueAt(t.of-1), t.bytes)
 	}
@@ -117,7 +118,7 @@ func (t *rowsOfText[K, V]) fetch() {
 	t.i, t.of = 0, 0
 }
 
-func textOf(k, v any, most int) (r RowText) {
+func textOf(k, v any, most int) (r etstext.Row) {
 	var cut [2]bool
 	r.Key, cut[0] = jsonOf(k, most)
 	r.Value, cut[1] = jsonOf(v, most)

@@ -299,7 +299,7 @@ func (c *collector) members(ctx context.Context, out sink) {
 	if _, ok := c.node.Whereis("banyan_cluster"); !ok {
 		return
 	}
-	list, err := friend.Of[cluster.Cluster]().At(c.node.Name()).Members(ctx)
+	list, err := ops.ClusterAt[cluster.Member](c.node.Name()).Members(ctx)
 	if err != nil {
 		return // it ends just now
 	}

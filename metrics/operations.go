@@ -8,7 +8,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -22,7 +21,7 @@ var (
 
 // absent counts the nodes that the database expects back. A node that left gracefully raises no other signal.
 func (c *collector) absent(ctx context.Context, out sink, d ops.Database) {
-	members, err := friend.Of[cluster.Cluster]().At(c.node.Name()).Members(ctx)
+	members, err := ops.ClusterAt[cluster.Member](c.node.Name()).Members(ctx)
 	if err != nil {
 		return // the node has no cluster, or is stopping
 	}

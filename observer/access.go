@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
+	"errors"
 	"net"
 	"net/http"
 	"net/url"
@@ -35,6 +36,16 @@ const (
 // String returns the name of the role, such as "viewer".
 func (r Role) String() string {
 	return [...]string{"nobody", "viewer", "inspector", "operator"}[min(r, Operator)]
+}
+
+// ParseRole returns the role with a name. Its error has the remedy, and does not quote the name.
+func (internals) ParseRole(name string) (Role, error) {
+	for role := Viewer; role <= Operator; role++ {
+		if role.String() == name {
+			return role, nil
+		}
+	}
+	return Nobody, errors.New("use viewer, inspector or operator")
 }
 
 // User is an account that can access the observer. The user enters Secret on the login page, or sends it in

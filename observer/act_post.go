@@ -110,7 +110,7 @@ func (o *Observer) logged(ctx context.Context, on, text string, do func() error)
 	case err != nil:
 		text += " failed: " + guard.ErrorText(err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ops.Patience)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), ops.NodeTimeout)
 	defer cancel()
 	if o.view.Note(ctx, "", on, text) != nil { // it is silent, or too old for notes
 		o.node.Logger().Info("event recorded", "text", text, "event", "action", "on", on)

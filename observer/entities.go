@@ -78,7 +78,7 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 	}
 
 	// The indexes are read from the database. A shorter timeout keeps the page useful without a quorum.
-	ctx, cancel := context.WithTimeout(ctx, ops.Patience)
+	ctx, cancel := context.WithTimeout(ctx, ops.NodeTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := range v.Kinds {

@@ -51,7 +51,7 @@ func (v *entityPage) loadLogs(ctx context.Context, at ops.Place, q url.Values) {
 	for i := range v.Logs {
 		wg.Go(func() {
 			l := &v.Logs[i]
-			page, err := at.LogPage(ctx, ops.LogQuery{Kind: v.Kind, Key: v.Key, Log: l.Name, Before: l.Before, Limit: maxLogEntries})
+			page, err := at.LogPage(ctx, ops.LogQuery{Kind: v.Kind, Key: v.Key, Log: l.Name, Cursor: l.Before, Limit: maxLogEntries})
 			if err != nil {
 				l.ReadError = reason(err)
 				return

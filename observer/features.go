@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	featuresFresh   = 5 * time.Second        // the age at which a request has them refreshed
-	featuresWait    = 250 * time.Millisecond // how long a request waits for a refresh, except for the first
-	featuresTimeout = 3 * ops.Patience / 2   // of a refresh
+	featuresFresh   = 5 * time.Second         // the age at which a request has them refreshed
+	featuresWait    = 250 * time.Millisecond  // how long a request waits for a refresh, except for the first
+	featuresTimeout = 3 * ops.NodeTimeout / 2 // of a refresh
 )
 
 // featureCache holds the features of the cluster's nodes.

@@ -47,7 +47,7 @@ func (o *Observer) checkNodes(ctx context.Context, get func(string) string) erro
 // unknown. get reads the request.
 func (o *Observer) nodeDown(ctx context.Context, name banyan.Atom, get func(string) string) error {
 	// The request may have used up the time.
-	ctx, cancel := context.WithTimeout(ops.AtOnce(context.WithoutCancel(ctx)), 3*ops.Patience/2)
+	ctx, cancel := context.WithTimeout(ops.AtOnce(context.WithoutCancel(ctx)), 3*ops.NodeTimeout/2)
 	defer cancel()
 	nodes, _ := o.view.Nodes(ctx) // the error of the request says more
 	i := slices.IndexFunc(nodes, func(n ops.Node) bool { return n.Name == name })

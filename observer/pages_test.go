@@ -9,6 +9,7 @@ import (
 	"html/template"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -103,6 +105,29 @@ func TestProgramsOwnParts(t *testing.T) {
 		says(t, h, "/node?name=x&format=json", 404, "Node not found")
 		if calls.Load() != 1 {
 			t.Errorf("%d calls hang", calls.Load())
+		}
+	})
+}
+
+// A browser abandons the first request of a double click.
+func TestActionOfASheetOutlivesItsRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, abandon := context.WithCancel(t.Context())
+		finished := false
+		o := New(banyantest.Node(t), Options{Local: Operator, Sheets: []Sheet{{
+			Path: "refunds",
+			Show: func(context.Context) (template.HTML, error) { return "", nil },
+			Act: func(ctx context.Context, _ func(string) string) (string, error) {
+				abandon()
+				finished = backoff.Sleep(ctx, time.Second)
+				return "", nil
+			},
+		}}})
+		r := httptest.NewRequestWithContext(ctx, "POST", "/refunds", nil)
+		r.Header.Set("Authorization", "Bearer "+o.Secret())
+		o.ServeHTTP(httptest.NewRecorder(), r)
+		if !finished {
+			t.Error("the action has not run to its end")
 		}
 	})
 }

@@ -3,19 +3,19 @@
 package place
 
 import (
-	"context"
 	"fmt"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // These requests of Remote are recorded in the audit trail.
 
-// stateAction is an action whose errors may quote a state.
+// stateAction is the action of a request that replaces a state.
 func stateAction(name, object string) audit.Action {
-	return audit.Action{Name: name, Object: object, Causes: []error{ErrChanged, ErrTaken, ErrInvalidState, ErrProtected,
-		ErrInvalidEntityKey, ErrNotStarted, ErrNowhere, banyan.ErrTimeout, context.DeadlineExceeded}}
+	a := ops.EntityAction(name, object)
+	a.Causes = append(a.Causes, ErrChanged, ErrTaken, ErrInvalidState)
+	return a
 }
 
 func (m setQuery) Audit() audit.Action { return stateAction("entity set", m.Kind+"/"+m.Replace.Key) }
@@ -35,31 +35,9 @@ func (m restoreLogQuery) Audit() audit.Action {
 	return a
 }
 
-func (m deleteQuery) Audit() audit.Action {
-	if m.Prune {
-		return stateAction("entity prune", m.Kind)
-	}
-	return stateAction("entity delete", m.Kind+"/"+m.Key)
-}
-
-func (m exportQuery) Audit() audit.Action {
-	a := stateAction("entity export", m.Kind)
-	a.Continues, a.Cancels = m.ID != 0, m.Stop
-	return a
-}
-
-func (p exportPiece) Unfinished() bool { return p.ID != 0 }
-
 func (m logQuery) Audit() audit.Action {
 	if !m.JSON { // the program's own read
 		return audit.Action{}
 	}
 	return audit.Action{Name: "entity log", Object: m.Kind + "/" + m.Query.Key, Detail: m.Query.Log, Polled: true}
-}
-
-func (m reshardQuery) Audit() audit.Action {
-	if m.Shards == 0 {
-		return audit.Action{}
-	}
-	return audit.Action{Name: "entity reshard", Object: m.Kind, Detail: fmt.Sprintf("to %d shards", m.Shards)}
 }

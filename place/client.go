@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -163,7 +164,7 @@ func (c *client) ping(ctx context.Context) {
 }
 
 // ask sends a query to one member after another, until one answers or ctx is done. Each gets the given time.
-func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client, m Q, each time.Duration) (r R, err error) {
+func ask[Q banyan.Query[S, R], S, R any](ctx context.Context, c *client, m Q, each time.Duration) (r R, err error) {
 	c.used.Store(time.Now().UnixNano())
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -177,7 +178,7 @@ func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client
 		c.mu.Unlock()
 		err = c.connect(ctx, member)
 		if err == nil {
-			r, err = banyan.Call(ctx, At(member).at, m, banyan.Timeout(each))
+			r, err = banyan.Call(ctx, banyan.At[S](serverName, member), m, banyan.Timeout(each))
 			if errors.Is(err, ErrNotStarted) || errors.Is(err, banyan.ErrNotUnderstood) { // another build may know it
 				undeclared++
 				if undeclared >= members {
@@ -331,7 +332,7 @@ func (k clientKind) peek(ctx context.Context, key string) (storedState, error) {
 }
 
 func (k clientKind) list(ctx context.Context, q store.Query) (store.Page, error) {
-	return ask(ctx, k.client, pageQuery{k.d.name, q}, patience)
+	return ask(ctx, k.client, ops.ListQuery{Kind: k.d.name, Query: q}, patience)
 }
 
 func (k clientKind) count(ctx context.Context) (int, error) {

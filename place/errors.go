@@ -67,7 +67,7 @@ var (
 	ErrInvalidState = errors.New("invalid state")
 	// ErrProtected is returned when an operation on one of Banyan's built-in kinds would break jobs or workflows.
 	// The error's text names the command to use instead.
-	ErrProtected = errors.New("refused")
+	ErrProtected = ops.ErrProtected
 	// ErrNoDeadLetter is returned when no [DeadLetter] has the given ID, for example because it has already been
 	// retried or discarded.
 	ErrNoDeadLetter = ops.ErrNoDeadLetter

@@ -21,8 +21,6 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
-
 // Export writes a consistent snapshot of the states of all entities of the kind to w. The snapshot is taken at one
 // moment during the call, and entities keep handling messages meanwhile. The kind must be readable by [Kind.Peek].
 //
@@ -103,7 +101,7 @@ func (l *localKind) prepareExport(ctx context.Context) error {
 }
 
 func keysPage(after string) store.Query {
-	q := keysQuery("", after)
+	q := ops.KeysPage("", after)
 	q.Limit = store.MaxPage
 	return q
 }
@@ -160,34 +158,7 @@ func (k clientKind) export(ctx context.Context, w io.Writer) error {
 // of r must declare the kind. A node serves up to four exports at a time, and rejects more with a [Temporary]
 // error.
 func (r Remote) Export(ctx context.Context, kind string, w io.Writer) error {
-	for m := (exportQuery{Kind: kind}); ; {
-		piece, err := banyan.Call(ctx, r.at, m, banyan.Timeout(exportIdle))
-		if err == nil {
-			_, err = w.Write(piece.Data)
-		}
-		if err == nil || piece.Data != nil {
-			m.ID = piece.ID
-		}
-		if err != nil && m.ID != 0 {
-			m.Stop = true
-			_, _ = banyan.Call(ctx, r.at, m) // it also stops when nobody asks
-		}
-		if err != nil || m.ID == 0 {
-			return ops.NotStarted(err)
-		}
-	}
-}
-
-// exportQuery asks for the next piece of an export. Without an ID it begins one.
-type exportQuery struct {
-	Kind string
-	ID   uint64
-	Stop bool
-}
-
-type exportPiece struct {
-	ID   uint64 // 0: it is the last
-	Data []byte
+	return r.ops.Export(ctx, kind, w)
 }
 
 // exports are those that other nodes are reading from this one.
@@ -217,19 +188,19 @@ func (e *export) awaitPrepared(ctx context.Context) bool {
 
 const (
 	maxExports      = 4
-	exportIdle      = 30 * time.Second
+	exportIdle      = ops.ExportIdle
 	exportPieceSize = 512 << 10
 )
 
-func (m exportQuery) Call(s *remoteServer, self *banyan.Self) (exportPiece, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (exportPiece, error) {
+func (s *remoteServer) Export(self *banyan.Self, m ops.ExportQuery) (ops.ExportPiece, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (ops.ExportPiece, error) {
 		all := &s.p.exports
 		id, e, err := all.get(l, m.ID)
 		if err != nil {
-			return exportPiece{}, err
+			return ops.ExportPiece{}, err
 		}
 		if !m.Stop && !e.awaitPrepared(ctx) {
-			return exportPiece{ID: id}, nil
+			return ops.ExportPiece{ID: id}, nil
 		}
 		var data []byte
 		if !m.Stop {
@@ -240,7 +211,7 @@ func (m exportQuery) Call(s *remoteServer, self *banyan.Self) (exportPiece, erro
 			all.close(id)
 			id = 0
 		}
-		return exportPiece{id, data}, err
+		return ops.ExportPiece{ID: id, Data: data}, err
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -184,7 +185,7 @@ func (s searcher) matchingKeys(ctx context.Context) (keys []string, complete boo
 	}
 	rows := cappedLister{s.l, func() int { return maxSortedKeys - len(keys) }}
 	for _, group := range groups {
-		err := listAll(ctx, rows, keysQuery(group+"/"+s.NamePrefix, ""), func(p store.Position) bool {
+		err := listAll(ctx, rows, ops.KeysPage(group+"/"+s.NamePrefix, ""), func(p store.Position) bool {
 			keys = append(keys, p.Name)
 			return len(keys) <= maxSortedKeys
 		})

@@ -48,14 +48,14 @@ func (m logQuery) read(ctx context.Context, l *localKind, node banyan.Atom) (pag
 }
 
 func (s *remoteServer) LogPage(self *banyan.Self, q ops.LogQuery) (ops.LogPage, error) {
-	newest := store.LogQuery{Log: q.Log, Key: q.Key, From: store.Seq(q.Before), Backward: true, Limit: q.Limit, Verify: true}
+	query := store.LogQuery{Log: q.Log, Key: q.Key, From: store.Seq(q.Cursor), Backward: !q.OldestFirst, Limit: q.Limit, Verify: true}
 	return answerFor(s, self, q.Kind, func(ctx context.Context, l *localKind) (page ops.LogPage, _ error) {
-		found, err := logQuery{q.Kind, newest, true}.read(ctx, l, s.p.node.Name())
+		found, err := logQuery{q.Kind, query, true}.read(ctx, l, s.p.node.Name())
 		if found.Foreign {
 			return page, errForeignCursor
 		}
 		for _, e := range found.Entries {
-			page.Entries = append(page.Entries, ops.LogEntry{Time: micro(e.At).UTC(), JSON: e.Data})
+			page.Entries = append(page.Entries, ops.LogEntry{Cursor: string(e.Seq), Time: micro(e.At).UTC(), JSON: e.Data})
 			if found.More {
 				page.Next = string(e.Seq)
 			}

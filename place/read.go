@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -63,20 +64,12 @@ func (k *Kind[S]) Keys(ctx context.Context, prefix string) iter.Seq2[string, err
 	return func(yield func(string, error) bool) {
 		r, err := k.reader(ctx)
 		if err == nil {
-			err = listAll(ctx, r, keysQuery(prefix, ""), func(p store.Position) bool { return yield(p.Name, nil) })
+			err = listAll(ctx, r, ops.KeysPage(prefix, ""), func(p store.Position) bool { return yield(p.Name, nil) })
 		}
 		if err != nil {
 			yield("", fmt.Errorf("place: keys of %q: %w", k.d.name, err))
 		}
 	}
-}
-
-func keysQuery(prefix, after string) store.Query {
-	q := store.Query{From: store.Position{Name: prefix}, To: prefix + "\xff", Bounded: true} // no key has that byte
-	if after != "" {
-		q.From.Name = max(prefix, after+"\x00")
-	}
-	return q
 }
 
 // Count returns the number of stored entities. It scans all of their rows, so it takes time proportional to the

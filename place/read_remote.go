@@ -20,7 +20,6 @@ import (
 
 func init() {
 	banyan.RegisterCall[peekQuery]("")
-	banyan.RegisterCall[pageQuery]("")
 	banyan.RegisterCall[countQuery]("")
 	banyan.RegisterCall[holderQuery]("")
 	banyan.RegisterError("place.index_incomplete", ErrIndexIncomplete)
@@ -63,17 +62,12 @@ func (m peekQuery) Call(s *remoteServer, self *banyan.Self) (storedState, error)
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (storedState, error) { return l.peek(ctx, m.Key) })
 }
 
-type pageQuery struct {
-	Kind  string
-	Query store.Query
-}
-
-func (m pageQuery) Call(s *remoteServer, self *banyan.Self) (store.Page, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (store.Page, error) {
-		if err := l.checkDeclared(m.Query.Index); m.Query.Index != "" && err != nil {
+func (s *remoteServer) Page(self *banyan.Self, kind string, q store.Query) (store.Page, error) {
+	return answerFor(s, self, kind, func(ctx context.Context, l *localKind) (store.Page, error) {
+		if err := l.checkDeclared(q.Index); q.Index != "" && err != nil {
 			return store.Page{}, err
 		}
-		return l.list(ctx, m.Query)
+		return l.list(ctx, q)
 	})
 }
 
@@ -110,21 +104,11 @@ func (m holderQuery) Call(s *remoteServer, self *banyan.Self) (banyan.Atom, erro
 // as [Kind.Keys] does. If after is not "", only greater keys are yielded. The node must have declared the kind.
 func (r Remote) Keys(ctx context.Context, kind, prefix, after string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		err := listAll(ctx, remoteKind{r, kind}, keysQuery(prefix, after), func(p store.Position) bool { return yield(p.Name, nil) })
+		err := listAll(ctx, remoteKind{r, kind}, ops.KeysPage(prefix, after), func(p store.Position) bool { return yield(p.Name, nil) })
 		if err != nil {
 			yield("", fmt.Errorf("place: keys of %q: %w", kind, err))
 		}
 	}
-}
-
-func (s *remoteServer) Keys(self *banyan.Self, q ops.KeysQuery) ([]string, error) {
-	return answerFor(s, self, q.Kind, func(ctx context.Context, l *localKind) (keys []string, _ error) {
-		err := listAll(ctx, l, keysQuery(q.Prefix, q.After), func(p store.Position) bool {
-			keys = append(keys, p.Name)
-			return len(keys) < min(q.Limit, ops.MaxKeys)
-		})
-		return keys, err
-	})
 }
 
 type remoteKind struct {
@@ -133,6 +117,5 @@ type remoteKind struct {
 }
 
 func (r remoteKind) list(ctx context.Context, q store.Query) (store.Page, error) {
-	page, err := banyan.Call(ctx, r.at, pageQuery{r.name, q})
-	return page, ops.NotStarted(err)
+	return r.ops.Page(ctx, r.name, q)
 }

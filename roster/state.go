@@ -174,8 +174,9 @@ func (s *movingState) load(old packedState) (err error) {
 	defer guard.Catch(&err, "Restore")
 	r, restores := reflect.TypeAssert[restorer](s.pointer)
 	hasFields := old.Version == 0 && codec.HasFields(old.Data)
+	isSnapshot := s.tracker == nil || !hasFields
 	switch {
-	case restores && (s.tracker == nil || !hasFields):
+	case restores && isSnapshot:
 		return r.Restore(old.Version, bytes.Clone(old.Data))
 	case !hasFields:
 		return errors.New("a Snapshot method wrote it: give the state a Restore method that reads that")

@@ -109,7 +109,7 @@ func (r *Router[S]) followPool(v uint64) (bool, error) {
 	if view == r.view && (view == nil || v == r.seen && r.now() < r.until) {
 		return view != nil, nil
 	}
-	nodes := r.nodes()
+	nodes := r.cfg.nodes.List()
 	view = r.pool.current()
 	var list []banyan.Ref[S]
 	r.slotHashes = map[banyan.PID]uint64{}

@@ -212,9 +212,8 @@ func (r *Router[S]) refresh(ctx context.Context, v uint64) error {
 		return err
 	}
 	if v != r.seen { // a node that drains gets nothing from now on
-		nodes := r.nodes()
 		r.seen = v
-		r.set(nodes)
+		r.set(r.cfg.nodes.List())
 	}
 	began, have := r.now(), len(r.group.Targets()) > 0
 	if have && (began < r.until || r.busy) { // that there is nobody is not believed: the message would be lost for it
@@ -278,13 +277,6 @@ func (r *Router[S]) lookAside() {
 		return nil
 	})
 	r.busy = err == nil // else the node is full, or stops
-}
-
-// nodes lists the nodes. It gives mu away meanwhile, and has it again however that ends.
-func (r *Router[S]) nodes() []NodeInfo {
-	r.mu.Unlock()
-	defer r.mu.Lock()
-	return r.cfg.nodes.List()
 }
 
 // look asks the user's Many for the targets, and for the nodes, of version v. It gives mu away meanwhile, and has it

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/metrics"
@@ -21,7 +22,7 @@ import (
 
 const minSecret = 16
 
-var adminRoles = map[string]observer.Role{"viewer": observer.Viewer, "inspector": observer.Inspector, "operator": observer.Operator}
+var observerHooks = friend.Of[observer.Observer]()
 
 // parseUsers parses the file of -admin-auth. Its errors never quote a line, which may be a secret.
 func parseUsers(text string) (users []observer.User, err error) {
@@ -33,14 +34,17 @@ func parseUsers(text string) (users []observer.User, err error) {
 			continue
 		case len(f) != 3:
 			return nil, fmt.Errorf("line %d: want a name, a role and a secret, separated by spaces", i+1)
-		case adminRoles[f[1]] == observer.Nobody:
-			return nil, fmt.Errorf("line %d: invalid role: use viewer, inspector or operator", i+1)
+		}
+		role, err := observerHooks.ParseRole(f[1])
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("line %d: invalid role: %w", i+1, err)
 		case len(f[2]) < minSecret:
 			return nil, fmt.Errorf("line %d: the secret is too short: use at least %d random characters", i+1, minSecret)
 		case slices.ContainsFunc(users, func(u observer.User) bool { return u.Secret == f[2] }):
 			return nil, fmt.Errorf("line %d: another user has the same secret", i+1)
 		}
-		users = append(users, observer.User{Name: f[0], Role: adminRoles[f[1]], Secret: f[2]})
+		users = append(users, observer.User{Name: f[0], Role: role, Secret: f[2]})
 	}
 	if len(users) == 0 {
 		return nil, fmt.Errorf("no users: add a line such as %q", "ann operator SECRET")
@@ -76,9 +80,9 @@ func readUsers(path string) ([]observer.User, error) {
 
 // checkAdminRole refuses a -admin-role that would be ignored.
 func (c *config) checkAdminRole() error {
-	switch role := adminRoles[c.adminRole]; {
-	case role == observer.Nobody:
-		return fmt.Errorf("invalid -admin-role %q: use viewer, inspector or operator", c.adminRole)
+	switch role, err := observerHooks.ParseRole(c.adminRole); {
+	case err != nil:
+		return fmt.Errorf("invalid -admin-role %q: %w", c.adminRole, err)
 	case role == observer.Viewer:
 		return nil
 	case c.adminAuth != "":

@@ -102,6 +102,7 @@ func (p *parts) newTestInstance(s *Service, placed []place.Placed) servicehook.I
 	build := *p
 	build.placed, s.ending = placed, make(chan struct{})
 	s.streams.Longest = defaultStopTimeout
+	s.probes()
 	return testInstance{build.newInstance(s)}
 }
 

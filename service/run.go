@@ -21,7 +21,6 @@ import (
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/epmd"
 	"github.com/banyan-go/banyan/internal/errno"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/httpserve"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -75,17 +74,19 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	nodelocal.Set(s.Node, s.connections) // a boot.HTTP child shares the limit
 
 	s.probes() // they are a part of the cluster's health, even if no port serves them
-	view := observer.Options{Title: name, Users: users, Local: adminRoles[c.adminRole]}
+
+	role, _ := observerHooks.ParseRole(c.adminRole) // checkAdminRole has accepted it
+	view := observer.Options{Title: name, Users: users, Local: role}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpserve.Limits{MaxBody: 1 << 20, StallTimeout: httpserve.HeaderTimeout, IdleTimeout: time.Minute}
-		pages := friend.Of[observer.Observer]().NewWithFlags(s.Node, view)
+		pages := observerHooks.NewWithFlags(s.Node, view)
 		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(pages, users), limits), limits, false, failed)
 		if err != nil {
 			return err
 		}
 		defer end(server.Abort)
-		defer friend.Of[observer.Observer]().Publish(pages, server.address)()
+		defer observerHooks.Publish(pages, server.address)()
 	}
 	if p.http != nil {
 		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, true, failed)
@@ -135,7 +136,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.admission.Start(pressure.Of(s.Node), c.queueTimeout)
 	s.admission.Watch(monitor)
 	if c.observer != "" {
-		o, err := friend.Of[observer.Observer]().StartWithFlags(s.Node, c.observer, view)
+		o, err := observerHooks.StartWithFlags(s.Node, c.observer, view)
 		if err != nil {
 			return inUse(err, "observer")
 		}

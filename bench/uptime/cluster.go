@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/test/firewall"
 	"github.com/banyan-go/banyan/internal/test/harness"
 )
@@ -102,10 +103,6 @@ func (c *cluster) addChecks(ctx context.Context) error {
 }
 
 func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	backoff.Sleep(ctx, d)
+	return ctx.Err()
 }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/boot/internal/lifecycle"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/nodelocal"
@@ -33,6 +36,9 @@ type Sim struct {
 	t        testing.TB
 	run      func(*banyan.Self) error
 	programs map[string]*program // the latest of each node
+
+	mu     sync.Mutex
+	starts map[string]*startup // the latest of each node
 }
 
 // program is one incarnation of a node.
@@ -49,7 +55,8 @@ type program struct {
 // the test ends.
 func Cluster(t testing.TB, run func(self *banyan.Self) error, opts ...banyantest.ClusterOption) *Sim {
 	t.Helper()
-	s := &Sim{Sim: banyantest.Cluster(t, opts...), t: t, run: run, programs: map[string]*program{}}
+	s := &Sim{Sim: banyantest.Cluster(t, opts...), t: t, run: run}
+	s.programs, s.starts = map[string]*program{}, map[string]*startup{}
 	for _, name := range simHooks.Names(s.Sim) {
 		s.launch(name)
 	}
@@ -57,7 +64,7 @@ func Cluster(t testing.TB, run func(self *banyan.Self) error, opts ...banyantest
 }
 
 // Start adds a node. It returns when the node has joined the cluster, and the program has returned or is waiting.
-// A roster first waits for its peers, so let some time pass before you use the children that follow it.
+// A roster first waits for its peers, so the children that follow it may start later. [Sim.Client] waits for them.
 func (s *Sim) Start(name string) *banyan.Node {
 	s.t.Helper()
 	s.Sim.Start(name)
@@ -78,7 +85,6 @@ func (s *Sim) launch(name string) *banyan.Node {
 	for _, other := range simHooks.Names(s.Sim) {
 		seeds = append(seeds, s.gossipAddress(other))
 	}
-	nodelocal.Set(node, lifecycle.Listener(network.Listen))
 	members, err := lifecycle.Join(context.Background(), node, cluster.Config{
 		Network:   network,
 		Listen:    s.gossipAddress(name),
@@ -88,6 +94,7 @@ func (s *Sim) launch(name string) *banyan.Node {
 		s.t.Fatalf("boottest: start %s: %v", name, err)
 	}
 	signaled, signal := context.WithCancel(context.Background())
+	nodelocal.Set(node, s.trackStart(signaled, name, network.Listen))
 	p := &program{members: members, signal: signal, supervised: make(chan struct{})}
 	s.programs[name] = p
 	go s.supervise(signaled, p, lifecycle.Run(signaled, node, s.run))
@@ -196,7 +203,7 @@ func (s *Sim) Pause(name string, d time.Duration) {
 }
 
 // Client returns a client that sends every request to the boot.HTTP child of a node. It uses the port of the URL, and
-// ignores the host.
+// ignores the host. In a node's first 30 seconds, a request waits until the node has begun to listen on that port.
 func (s *Sim) Client(name string) *http.Client {
 	s.t.Helper()
 	s.program(name)
@@ -206,7 +213,16 @@ func (s *Sim) Client(name string) *http.Client {
 		if err != nil {
 			return nil, err
 		}
-		return from.Dial(ctx, net.JoinHostPort(to, port))
+		for {
+			isEarly := s.mayListenLater(name, port)
+			conn, err := from.Dial(ctx, net.JoinHostPort(to, port))
+			if !isEarly || !errors.Is(err, syscall.ECONNREFUSED) {
+				return conn, err
+			}
+			if !backoff.Sleep(ctx, dialPause) {
+				return nil, err
+			}
+		}
 	}}
 	s.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}

@@ -247,3 +247,36 @@ func TestHTTPDrainDoesNotWaitForStreams(t *testing.T) {
 		expect(t, socket, "failed")
 	})
 }
+
+func TestClientWaitsForAProgramThatIsStarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := boottest.Cluster(t, func(self *banyan.Self) error {
+			<-time.After(3 * time.Second) // as a roster waits for its peers
+			web := boot.HTTP(":80", http.NotFoundHandler(), health.Options{})
+			return app.Run(self, self.Node(), supervisor.New("shop", supervisor.OneForOne, web))
+		}, banyantest.Nodes("a@sim"))
+		client := c.Client("a@sim")
+		expectServed := func() {
+			t.Helper()
+			response, err := client.Get("http://shop/health/live")
+			if err != nil {
+				t.Fatal(err)
+			}
+			response.Body.Close()
+		}
+		expectRefused := func(url string) {
+			t.Helper()
+			began := time.Now()
+			if _, err := client.Get(url); err == nil || time.Since(began) > time.Second {
+				t.Errorf("GET %s after %v: %v", url, time.Since(began), err)
+			}
+		}
+		expectServed()
+		<-time.After(time.Minute)
+		expectRefused("http://shop:81/")
+		c.Kill("a@sim")
+		expectRefused("http://shop/")
+		c.Restart("a@sim")
+		expectServed()
+	})
+}

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func auditCommand() *cobra.Command {
@@ -32,10 +32,8 @@ certificate, login, local (the node's own program), or claimed (not verified).`,
 			if q.limit < 0 {
 				return usage("invalid --limit %d: use a positive number, or 0 for all", q.limit)
 			}
-			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
-				if stale {
-					i = i.Stale()
-				}
+			return askDB(c.Context(), &k, &f, func(ctx context.Context, i ops.DB) error {
+				i.Stale = stale
 				list, more, err := q.search(ctx, i)
 				if err != nil {
 					return err
@@ -79,7 +77,7 @@ type auditFilter struct {
 	limit                int
 }
 
-func (q auditFilter) search(ctx context.Context, i db.Inspector) (list []db.AuditRecord, more bool, _ error) {
+func (q auditFilter) search(ctx context.Context, i ops.DB) (list []ops.AuditRecord, more bool, _ error) {
 	for r, err := range i.Audit(ctx, q.until.at) {
 		if err != nil || r.Time.Before(q.since.at) {
 			return list, false, err
@@ -100,10 +98,10 @@ func (q auditFilter) search(ctx context.Context, i db.Inspector) (list []db.Audi
 	return list, false, nil
 }
 
-func auditTable(list []db.AuditRecord) rows[db.AuditRecord] {
-	return rows[db.AuditRecord]{list: list, narrow: 8, name: func(r db.AuditRecord) string { return r.Action },
+func auditTable(list []ops.AuditRecord) rows[ops.AuditRecord] {
+	return rows[ops.AuditRecord]{list: list, narrow: 8, name: func(r ops.AuditRecord) string { return r.Action },
 		head: []string{"TIME", "USER", "PROOF", "FROM", "NODE", "ACTION", "OBJECT", "RESULT", "CLAIMED", "DETAIL", "ERROR"},
-		cols: func(r db.AuditRecord) []string {
+		cols: func(r ops.AuditRecord) []string {
 			object := ""
 			if len(r.Objects) > 0 {
 				object = r.Objects[0]

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func dbCommand() *cobra.Command {
@@ -32,8 +33,8 @@ func dbCommand() *cobra.Command {
 }
 
 // askDB runs do with the database's inspector.
-func askDB(ctx context.Context, k *connection, f *format, do func(context.Context, db.Inspector) error) error {
-	return k.askStored(ctx, f, func(ctx context.Context, node banyan.Atom) error { return explainDB(node, do(ctx, db.At(node))) })
+func askDB(ctx context.Context, k *connection, f *format, do func(context.Context, ops.DB) error) error {
+	return k.askStored(ctx, f, func(ctx context.Context, node banyan.Atom) error { return explainDB(node, do(ctx, ops.DBAt(node))) })
 }
 
 // explainDB is explain for a node that may answer, and lack a majority.
@@ -63,7 +64,7 @@ One group holds the system tables. A node that is "gone" has been removed. Add "
 zones.`,
 		Example: "  banyan db status --node shop@127.0.0.1\n  banyan db status --node shop@127.0.0.1 --groups",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
+			return askDB(c.Context(), &k, &f, func(ctx context.Context, i ops.DB) error {
 				st, err := i.Status(ctx)
 				if err != nil {
 					return err
@@ -107,7 +108,7 @@ zones.`,
 }
 
 // leaderless says that a part of the database cannot be used, which the table of the nodes does not show; "": all can.
-func leaderless(st db.Status) string {
+func leaderless(st ops.DatabaseStatus) string {
 	n := 0
 	for _, g := range st.Groups {
 		n += count(0, g.Leader)
@@ -135,7 +136,7 @@ type dbNode struct {
 	Tolerates *int        `json:"cluster_tolerates,omitempty"` // more node failures
 }
 
-func dbNodeTable(st db.Status) rows[dbNode] {
+func dbNodeTable(st ops.DatabaseStatus) rows[dbNode] {
 	r := rows[dbNode]{narrow: 7, name: func(n dbNode) string { return n.Name },
 		head: []string{"NAME", "NUMBER", "STATE", "SILENT", "LEADS", "VOTES", "LEARNS", "DATABASE", "ZONE"},
 		cols: func(n dbNode) []string {
@@ -178,7 +179,7 @@ type dbGroup struct {
 	Refused  string   `json:"refused,omitempty"`
 }
 
-func dbGroupTable(st db.Status) rows[dbGroup] {
+func dbGroupTable(st ops.DatabaseStatus) rows[dbGroup] {
 	names := map[uint64]string{}
 	for _, n := range st.Nodes {
 		names[n.Number] = printable(string(n.Name))
@@ -222,7 +223,7 @@ add the indexes.`,
 		Example: "  banyan db tables --node shop@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
-				list, err := db.At(node).Tables(ctx)
+				list, err := ops.DBAt(node).TableInfos(ctx)
 				if err != nil {
 					return explainDB(node, err)
 				}
@@ -287,10 +288,8 @@ no quotes, a struct is an array of its fields, and bytes are hexadecimal. Put a 
 
 The exit code is 3 if the row does not exist.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
-				if stale {
-					i = i.Stale()
-				}
+			return askDB(c.Context(), &k, &f, func(ctx context.Context, i ops.DB) error {
+				i.Stale = stale
 				row, ok, err := i.Get(ctx, args[0], args[1])
 				switch {
 				case err != nil:
@@ -332,10 +331,8 @@ other formats buffer them.`,
 			if most < 0 {
 				return usage("invalid -n: must not be negative")
 			}
-			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
-				if stale {
-					i = i.Stale()
-				}
+			return askDB(c.Context(), &k, &f, func(ctx context.Context, i ops.DB) error {
+				i.Stale = stale
 				return scanDB(ctx, i, args[0], from, before, most, f, c.OutOrStdout(), c.ErrOrStderr())
 			})
 		},
@@ -349,9 +346,9 @@ other formats buffer them.`,
 	return strict(c)
 }
 
-func scanDB(ctx context.Context, i db.Inspector, table, from, before string, most int, f format, out, notes io.Writer) error {
+func scanDB(ctx context.Context, i ops.DB, table, from, before string, most int, f format, out, notes io.Writer) error {
 	return printRows(most, f, out, notes, func(yield func(tableRow) bool) error {
-		return i.Rows(ctx, table, from, before, func(x db.RowText) bool {
+		return i.Scan(ctx, table, from, before, func(x ops.RowText) bool {
 			return yield(tableRow{Key: json.RawMessage(x.Key), Value: json.RawMessage(x.Value)})
 		})
 	})

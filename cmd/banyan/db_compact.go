@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func dbCompactCommand() *cobra.Command {
@@ -22,7 +22,7 @@ If some nodes cannot be compacted, the others still are, and the error names the
 again. The exit code is 6 if a node is down, 4 without a quorum or after a timeout, and 1 if a node fails.`,
 		Example: "  banyan db compact --node shop@127.0.0.1",
 	}
-	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, _ []string) error {
+	return dbDoes(c, longTime, func(ctx context.Context, i ops.DB, _ []string) error {
 		return codeCompactError(i.Compact(ctx))
 	})
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/place"
 )
@@ -24,11 +25,11 @@ import (
 const longTime = 24 * time.Hour
 
 // dbDoes is a command that has the database do something, and says nothing if it is done.
-func dbDoes(c *cobra.Command, timeout time.Duration, do func(ctx context.Context, i db.Inspector, args []string) error) *cobra.Command {
+func dbDoes(c *cobra.Command, timeout time.Duration, do func(ctx context.Context, i ops.DB, args []string) error) *cobra.Command {
 	var k connection
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f := format{name: "table"}
-		return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error { return do(ctx, i, args) })
+		return askDB(c.Context(), &k, &f, func(ctx context.Context, i ops.DB) error { return do(ctx, i, args) })
 	}
 	k.flags(c, timeout)
 	return strict(c)
@@ -42,7 +43,7 @@ for standard output. An existing file is replaced only by a complete backup; aft
 unchanged.`,
 		Example: "  banyan db backup shop.backup --node shop@127.0.0.1",
 	}
-	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
+	return dbDoes(c, longTime, func(ctx context.Context, i ops.DB, args []string) error {
 		if args[0] == "-" {
 			return i.Backup(ctx, c.OutOrStdout())
 		}
@@ -95,7 +96,7 @@ is over 15 minutes older than --before. Nothing is restored in that case.`,
 	}
 	source.flags(c)
 	c.Flags().BoolVar(&paused, "paused", true, "pause all jobs, posts, reminders and consumers; --paused=false runs them at once")
-	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
+	return dbDoes(c, longTime, func(ctx context.Context, i ops.DB, args []string) error {
 		err := source.read(ctx, c, args[0], func(r io.Reader) (err error) {
 			if paused {
 				r, err = friend.Of[place.Placer]().PausedBackup(r)
@@ -132,7 +133,7 @@ The exit code is 3 if the node does not exist, and 1 if the removal is refused b
 lose its quorum.`,
 		Example: "  banyan db remove shop3@10.0.0.3 --node shop1@10.0.0.1",
 	}
-	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
+	return dbDoes(c, longTime, func(ctx context.Context, i ops.DB, args []string) error {
 		name, err := fullName(args[0])
 		if err != nil {
 			return err
@@ -150,7 +151,7 @@ the previous build until you run this command, or until a day after the last nod
 If some nodes still run an older build, the error names them and the exit code is 1.`,
 		Example: "  banyan db upgrade --node shop@127.0.0.1",
 	}
-	return dbDoes(c, answerTime, func(ctx context.Context, i db.Inspector, _ []string) error { return i.Upgrade(ctx) })
+	return dbDoes(c, answerTime, func(ctx context.Context, i ops.DB, _ []string) error { return i.Upgrade(ctx) })
 }
 
 func dbRecoverCommand() *cobra.Command {
@@ -171,7 +172,7 @@ surviving nodes have been recovered, --empty recreates these groups: their rows 
 tables become available again.`,
 		Example: "  banyan db recover --node shop1@10.0.0.1\n  banyan db recover --node shop1@10.0.0.1 --confirm 1f0c5a7e9b3d2468\n  banyan db recover --empty --node shop1@10.0.0.1",
 	}
-	dbDoes(c, time.Minute, func(ctx context.Context, i db.Inspector, _ []string) error {
+	dbDoes(c, time.Minute, func(ctx context.Context, i ops.DB, _ []string) error {
 		do, flag := i.Recover, "--confirm"
 		if empty {
 			do, flag = i.BeginEmpty, "--empty --confirm"

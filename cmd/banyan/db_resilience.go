@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // dbCatchUp is a replica that is far behind, in JSON.
@@ -23,7 +23,7 @@ type dbCatchUp struct {
 }
 
 // addResilience completes a node with what the leaders of all groups have said.
-func (n *dbNode) addResilience(r db.Resilience) {
+func (n *dbNode) addResilience(r ops.Resilience) {
 	name := banyan.Atom(n.Name)
 	n.Tolerates = &r.Tolerates
 	if n.State == "gone" { // its name may be in use again
@@ -46,7 +46,7 @@ func (n *dbNode) addResilience(r db.Resilience) {
 }
 
 // printResilience writes the lines below the table of nodes.
-func printResilience(out io.Writer, r db.Resilience, nodes []dbNode) {
+func printResilience(out io.Writer, r ops.Resilience, nodes []dbNode) {
 	switch r.Tolerates {
 	case -1:
 		fmt.Fprintln(out, "\nAt least one group has no quorum. The votes above are the last that this node knows, and may be outdated.")

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backoff"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
@@ -60,13 +60,14 @@ func (k *connection) withKind(c *cobra.Command, kind string, do func(context.Con
 	})
 }
 
-// inspect is request for a call of package ops.
-func (c *kindClient) inspect(ctx context.Context, do func(context.Context, ops.Place) error) error {
+// request runs a request, with retries.
+func (c *kindClient) request(ctx context.Context, do func(context.Context, ops.Place) error) error {
 	return c.onNode(ctx, func(ctx context.Context, node banyan.Atom) error { return do(ctx, ops.PlaceAt(node)) })
 }
 
-// request runs a read or Remote.Set.
-func (c *kindClient) request(ctx context.Context, do func(context.Context, place.Remote) error) error {
+// replace is like request, for the replacement of a state. Package place sends that, because it carries the stamp of a
+// receipt and the stored form of an entity.
+func (c *kindClient) replace(ctx context.Context, do func(context.Context, place.Remote) error) error {
 	return c.onNode(ctx, func(ctx context.Context, node banyan.Atom) error { return do(ctx, place.At(node)) })
 }
 
@@ -87,20 +88,18 @@ func (c *kindClient) retry(parent context.Context, do func(context.Context, bany
 	ctx, cancel := context.WithTimeout(parent, c.timeout)
 	defer cancel()
 	id := rand.Uint64()
-	for delay := firstRetryDelay; ; delay = min(2*delay, lastRetryDelay) {
+	for retries := 0; ; retries++ {
 		i := c.current.Load()
 		node := c.nodes[i]
-		err := do(turn.WithAttempt(ctx, turn.Attempt{ID: id, Resent: delay > firstRetryDelay}), node)
+		err := do(turn.WithAttempt(ctx, turn.Attempt{ID: id, Resent: retries > 0}), node)
 		if err == nil || errors.Is(err, place.ErrNowhere) {
 			c.answered.Store(true)
 		}
 		if err != nil && ctx.Err() == nil && c.answered.Load() && isRetryable(err) {
 			c.current.CompareAndSwap(i, (i+1)%int64(len(c.nodes)))
 			c.log.periodic(fmt.Sprintf("retrying after an error from %s: %v", node, cause(err)))
-			select {
-			case <-time.After(delay):
+			if backoff.Sleep(ctx, backoff.Nth(retries, firstRetryDelay, lastRetryDelay)) {
 				continue
-			case <-ctx.Done():
 			}
 		}
 		switch {
@@ -142,17 +141,9 @@ func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Se
 				want = min(want, limit-done)
 			}
 			var batch []string
-			err := c.request(ctx, func(ctx context.Context, at place.Remote) error {
-				for key, err := range at.Keys(ctx, c.kind, prefix, after) {
-					if err != nil {
-						return cmp.Or(errors.Unwrap(err), err) // the other commands do not repeat the operation either
-					}
-					batch, after = append(batch, key), key
-					if len(batch) == want {
-						break
-					}
-				}
-				return nil
+			err := c.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
+				batch, err = at.Keys(ctx, ops.KeysQuery{Kind: c.kind, Prefix: prefix, After: after, Limit: want})
+				return err
 			})
 			if err != nil {
 				yield("", err)
@@ -163,10 +154,10 @@ func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Se
 					return
 				}
 			}
-			done += len(batch)
 			if len(batch) < want {
 				return
 			}
+			after, done = batch[len(batch)-1], done+len(batch)
 		}
 	}
 }

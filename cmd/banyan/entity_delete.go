@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func entityDeleteCommand() *cobra.Command {
@@ -28,7 +28,7 @@ The bytes stay on disk until a compaction: see "banyan db compact".`,
 				return err
 			}
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
-				if err := place.At(node).Delete(ctx, kind, key); err != nil {
+				if err := ops.PlaceAt(node).Delete(ctx, kind, key); err != nil {
 					return entityError(node, err)
 				}
 				_, err := fmt.Fprintln(c.OutOrStdout(), "deleted", printable(kind+"/"+key))
@@ -52,7 +52,7 @@ repeated.`,
 		Example: "  banyan entity prune cart --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
-				n, err := place.At(node).Prune(ctx, args[0])
+				n, err := ops.PlaceAt(node).Prune(ctx, args[0])
 				if err != nil {
 					return entityError(node, err)
 				}

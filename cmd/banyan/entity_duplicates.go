@@ -26,7 +26,7 @@ Change or delete all but one of them. It lists up to 1,000 values. While an inde
 			return k.withKind(c, args[0], func(ctx context.Context, client *kindClient) error {
 				var indexes []ops.IndexStatus
 				var list []ops.Duplicate
-				err := client.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
+				err := client.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
 					// The indexes are read first: one that is complete by then hides no duplicates.
 					indexes, err = at.Indexes(ctx, client.kind)
 					if err == nil {

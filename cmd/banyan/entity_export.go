@@ -96,7 +96,7 @@ func (x *exporter) run(ctx context.Context, prefix string, w io.Writer) error {
 	}
 	return pipeline[string, result]{
 		work: func(ctx context.Context, key string) (r result) {
-			r.err = x.client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+			r.err = x.client.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
 				r.entity, err = at.State(context.WithValue(ctx, ops.Exporting{}, true), x.client.kind, key)
 				return err
 			})

@@ -83,7 +83,7 @@ func (x *importer) set(ctx context.Context, l entityLine) error {
 	if l.err != nil {
 		return l.err
 	}
-	return x.client.request(ctx, func(ctx context.Context, at place.Remote) error {
+	return x.client.replace(ctx, func(ctx context.Context, at place.Remote) error {
 		_, err := at.Set(ctx, x.client.kind, l.key, l.state, x.expected)
 		return err
 	})

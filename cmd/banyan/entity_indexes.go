@@ -26,7 +26,7 @@ makes no progress, search the logs for "entity cannot be indexed".`,
 			}
 			return k.withKind(c, args[0], func(ctx context.Context, client *kindClient) error {
 				var list []ops.IndexStatus
-				err := client.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
+				err := client.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
 					list, err = at.Indexes(ctx, client.kind)
 					return err
 				})

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	entriesPerRequest = 1000 // the limit of place.Remote.Log
+	entriesPerRequest = 1000 // the limit of a page
 	millisecondLayout = "2006-01-02T15:04:05.000Z07:00"
 )
 
@@ -58,9 +58,9 @@ cursor of each entry. For a long log, use -n 0 -o jsonl: the other formats hold 
 					defer func() { table.list = nil }()
 					return table.print(c.OutOrStdout(), f)
 				}
-				next, err := client.readLog(ctx, q, func(page []place.Logged[json.RawMessage]) error {
+				next, err := client.readLog(ctx, q, func(page []ops.LogEntry) error {
 					for _, e := range page {
-						table.list = append(table.list, logEntryJSON{e.Cursor, e.Time, e.Entry})
+						table.list = append(table.list, logEntryJSON{e.Cursor, e.Time, e.JSON})
 					}
 					if f.name == "jsonl" {
 						return flush()
@@ -95,7 +95,7 @@ type logRequest struct {
 // onlyLog returns the name of the kind's log, or an error unless it has exactly one.
 func (c *kindClient) onlyLog(ctx context.Context) (string, error) {
 	var names []string
-	err := c.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
+	err := c.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
 		names, err = at.Logs(ctx, c.kind)
 		return err
 	})
@@ -111,28 +111,26 @@ func (c *kindClient) onlyLog(ctx context.Context) (string, error) {
 }
 
 // readLog passes the selected entries to each, page by page. next is the cursor to continue with, or "" at the end.
-func (c *kindClient) readLog(ctx context.Context, q logRequest, each func([]place.Logged[json.RawMessage]) error) (next string, _ error) {
-	order := place.Newest
-	if q.oldestFirst {
-		order = place.Oldest
-	}
+func (c *kindClient) readLog(ctx context.Context, q logRequest, each func([]ops.LogEntry) error) (next string, _ error) {
 	for done := 0; ; q.cursor = next {
 		limit := entriesPerRequest
 		if q.most > 0 {
 			limit = min(limit, q.most-done)
 		}
-		var page []place.Logged[json.RawMessage]
-		err := c.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
-			page, next, err = at.Log(ctx, c.kind, q.log, q.key, q.cursor, limit, order)
+		var page ops.LogPage
+		err := c.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
+			page, err = at.LogPage(ctx, ops.LogQuery{
+				Kind: c.kind, Key: q.key, Log: q.log, Cursor: q.cursor, OldestFirst: q.oldestFirst, Limit: limit,
+			})
 			return err
 		})
 		if errors.Is(err, place.ErrInvalidPage) {
 			return "", usage("invalid --cursor %q: want a cursor that this command has printed for this key and log", q.cursor)
 		}
 		if err == nil {
-			err = each(page)
+			err = each(page.Entries)
 		}
-		done += len(page)
+		next, done = page.Next, done+len(page.Entries)
 		if err != nil || next == "" || done == q.most {
 			return next, err
 		}

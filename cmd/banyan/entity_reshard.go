@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func entityReshardCommand() *cobra.Command {
@@ -31,7 +31,7 @@ follow it. The program may declare the old or the new number with place.Shards.`
 				return usage("invalid number of shards %q: give a positive number, such as 1024", args[1])
 			}
 			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
-				return entityError(node, reshard(ctx, place.At(node), args[0], shards, c.OutOrStdout()))
+				return entityError(node, reshard(ctx, ops.PlaceAt(node), args[0], shards, c.OutOrStdout()))
 			})
 		},
 	}
@@ -39,10 +39,10 @@ follow it. The program may declare the old or the new number with place.Shards.`
 	return strict(c)
 }
 
-func reshard(ctx context.Context, at place.Remote, kind string, shards int, out io.Writer) error {
+func reshard(ctx context.Context, at ops.Place, kind string, shards int, out io.Writer) error {
 	poll := time.NewTicker(time.Second)
 	defer poll.Stop()
-	for last := (place.ShardCount{}); ; {
+	for last := (ops.ShardCount{}); ; {
 		count, err := at.Reshard(ctx, kind, shards)
 		if err != nil {
 			return err

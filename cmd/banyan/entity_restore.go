@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -119,7 +120,7 @@ type restoreOutcome struct {
 }
 
 func (c *kindClient) restore(ctx context.Context, e place.BackupEntity, options place.RestoreOptions) (o restoreOutcome) {
-	o.err = c.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+	o.err = c.replace(ctx, func(ctx context.Context, at place.Remote) (err error) {
 		o.RestoreResult, err = at.Restore(ctx, e, options)
 		return err
 	})
@@ -147,10 +148,10 @@ func (x *restorer) pauseReminders(ctx context.Context, kind string) (resume func
 		return nothing, nil
 	}
 	name := placehook.RemindersOf + kind
-	err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.PauseJobs(ctx, name) })
+	err := x.client.request(ctx, func(ctx context.Context, at ops.Place) error { return at.SetPaused(ctx, name, true) })
 	resume = func() error {
 		ctx := context.WithoutCancel(ctx) // also after an interrupt
-		if err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.ResumeJobs(ctx, name) }); err != nil {
+		if err := x.client.request(ctx, func(ctx context.Context, at ops.Place) error { return at.SetPaused(ctx, name, false) }); err != nil {
 			return fmt.Errorf(`reminders are still paused: run "banyan job resume '%s'": %w`, name, err)
 		}
 		return nil

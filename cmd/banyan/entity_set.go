@@ -115,7 +115,7 @@ func readState(c *cobra.Command, path string) ([]byte, error) {
 func setState(ctx context.Context, client *kindClient, key string, state []byte, expected string) (string, error) {
 	var version string
 	attempts := 0
-	err := client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
+	err := client.replace(ctx, func(ctx context.Context, at place.Remote) (err error) {
 		attempts++
 		version, err = at.Set(ctx, client.kind, key, state, expected)
 		return err

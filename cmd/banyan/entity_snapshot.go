@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // failedExportLine ends a failed export on standard output. It is not JSON, so that the next program in a pipeline
@@ -23,7 +23,7 @@ func exportSnapshot(ctx context.Context, c *cobra.Command, client *kindClient, p
 	err := writeOutput(c, path, func(w io.Writer) error {
 		lines.w = w
 		var broken error
-		err := client.request(ctx, func(_ context.Context, at place.Remote) error {
+		err := client.request(ctx, func(_ context.Context, at ops.Place) error {
 			err := at.Export(ctx, client.kind, lines) // it has its own timeout for each piece
 			if err != nil && lines.begun {            // a retry would repeat lines, from a different snapshot
 				broken = err

@@ -37,7 +37,7 @@ problem if there is a warning. -o name prints only the version. The exit code is
 			}
 			return k.withKind(c, kind, func(ctx context.Context, client *kindClient) error {
 				var e place.StoredEntity
-				err := client.inspect(ctx, func(ctx context.Context, at ops.Place) (err error) {
+				err := client.request(ctx, func(ctx context.Context, at ops.Place) (err error) {
 					if f.name == "json" || f.name == "jsonl" {
 						e, err = at.Get(ctx, kind, key)
 					} else {

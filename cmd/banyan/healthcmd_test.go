@@ -97,7 +97,7 @@ var waysToBreakACluster = []struct {
 		"nrr", ops.Failing, "The database has no quorum; 2 nodes are missing",
 	},
 	{"a drain", func(c *brokenCluster) {
-		harness.Check(c.t, clusterHooks.At("n1@sim").Quiesce(banyan.Within(c.On(0), time.Minute)))
+		harness.Check(c.t, clusterAt("n1@sim").Quiesce(banyan.Within(c.On(0), time.Minute)))
 	}, "rnr", ops.Degraded, "1 node is draining"},
 	{"a failing check", func(c *brokenCluster) {
 		c.addCheck(1, func(context.Context) error { return errors.New("no paper") })
@@ -141,6 +141,9 @@ func TestPagesCommandAndProbesAgree(t *testing.T) {
 						t.Errorf("%s says %q, want %q", page, got, way.summary)
 					}
 				}
+				if got := textOf(c.Service(0).Node, "/", "title"); way.level != ops.Healthy && !strings.HasPrefix(got, way.summary) {
+					t.Errorf("the tab says %q, want %q", got, way.summary)
+				}
 				var out strings.Builder
 				command := &cobra.Command{}
 				command.SetOut(&out)
@@ -157,12 +160,15 @@ func TestPagesCommandAndProbesAgree(t *testing.T) {
 	}
 }
 
-func headingOf(node *banyan.Node, path string) string {
+func headingOf(node *banyan.Node, path string) string { return textOf(node, path, "h1") }
+
+// textOf returns the text of the first element with a tag on a page of the observer.
+func textOf(node *banyan.Node, path, tag string) string {
 	pages := observer.New(node, observer.Options{})
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", path, nil)
 	r.Header.Set("Authorization", "Bearer "+pages.Secret())
 	pages.ServeHTTP(w, r)
-	return html.UnescapeString(regexp.MustCompile(`<h1[^>]*>([^<]*)`).FindStringSubmatch(w.Body.String())[1])
+	return html.UnescapeString(regexp.MustCompile("<" + tag + `[^>]*>([^<]*)`).FindStringSubmatch(w.Body.String())[1])
 }
 
 func expectHeading(t *testing.T, node *banyan.Node, want string) {
@@ -224,10 +230,33 @@ func TestNodeThatJoinsLaterKnowsWhoIsMissing(t *testing.T) {
 
 		ctx := banyan.Within(sim.Node("e@sim").Context(t.Context()), time.Minute)
 		witness := witnessOf(ctx, "e@sim", "d@sim")
-		harness.Check(t, errors.Join(mayForget(ctx, witness, "d@sim"), clusterHooks.At(witness).Forget(ctx, "d@sim")))
+		harness.Check(t, errors.Join(mayForget(ctx, witness, "d@sim"), clusterAt(witness).Forget(ctx, "d@sim")))
 		<-time.After(time.Minute)
 		for _, name := range []string{"a@sim", "b@sim", "e@sim"} {
 			expectHeading(t, sim.Node(name), "The cluster is healthy")
 		}
+	})
+}
+
+func TestClusterThatConnectsOnDemandIsHealthy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		names := []string{"a@sim", "b@sim", "c@sim"}
+		sim := banyantest.Cluster(t, banyantest.Nodes(names...))
+		address := func(name string) string { return net.JoinHostPort(sim.Host(name).IP().String(), "7946") }
+		for _, name := range names {
+			_, err := cluster.Start(t.Context(), sim.Node(name), cluster.Config{
+				Cluster: "shop", Listen: address(name), Network: sim.Host(name), NoLinks: true,
+				Discovery: []cluster.Discovery{discover.Static(address("a@sim"))},
+			})
+			harness.Check(t, err)
+		}
+		<-time.After(time.Minute)
+		expectHeading(t, sim.Node("a@sim"), "The cluster is healthy")
+		if peers := sim.Node("b@sim").Nodes(); slices.Contains(peers, "c@sim") {
+			t.Fatalf("b is connected to %v, so the verdict had nothing to excuse", peers)
+		}
+		sim.Kill("c@sim")
+		<-time.After(time.Minute)
+		expectHeading(t, sim.Node("a@sim"), "1 node is missing")
 	})
 }

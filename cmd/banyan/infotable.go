@@ -11,10 +11,11 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // infoTable is one node, a line for each thing.
-func infoTable(i cluster.Info) infoRows {
+func infoTable(i ops.MemberInfo[cluster.Member]) infoRows {
 	j := infoJSON{memberJSON: memberOf(i.Member, time.Now()), Cluster: i.Cluster, Began: i.Began.UTC(), OSPID: i.OSPID, Program: i.Program, Go: i.Go,
 		System: i.System, MaxProcesses: i.MaxProcesses, Links: []string{}}
 	for _, n := range i.Links {

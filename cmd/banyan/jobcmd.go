@@ -53,7 +53,7 @@ those of single types.`,
 // askJobs is like ask, but passes all members of the cluster, the connected one first.
 func (k *connection) askJobs(ctx context.Context, f *format, do func(context.Context, ops.Places) error) error {
 	return k.askStored(ctx, f, func(ctx context.Context, via banyan.Atom) error {
-		members, err := clusterHooks.At(via).Members(ctx)
+		members, err := clusterAt(via).Members(ctx)
 		if err != nil {
 			return explain(via, err)
 		}

@@ -144,7 +144,7 @@ func printJSON(c *cobra.Command, f format, v any) error {
 }
 
 // completeTime bounds a completion: it takes that long only if a node is silent.
-const completeTime = 2 * ops.Patience
+const completeTime = 2 * ops.NodeTimeout
 
 // completeProcesses offers the names of living processes.
 func (k *connection) completeProcesses(c *cobra.Command, args []string, typed string) (list []string, _ cobra.ShellCompDirective) {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // memberJSON is a member as it is printed. Its fields are a contract.
@@ -84,7 +84,7 @@ func memberTable(members []cluster.Member, now time.Time) rows[memberJSON] {
 }
 
 // withTroubles adds what is wrong with the nodes' parts of the database: as a column, if there is anything.
-func withTroubles(r rows[memberJSON], list []db.Trouble) rows[memberJSON] {
+func withTroubles(r rows[memberJSON], list []ops.Trouble) rows[memberJSON] {
 	if len(list) == 0 {
 		return r
 	}

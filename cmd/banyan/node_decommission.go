@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func decommissionCommand() *cobra.Command {
@@ -42,7 +43,7 @@ can be interrupted and repeated. For a node that is not running, use "banyan db 
 }
 
 func decommission(ctx context.Context, node banyan.Atom, dry bool, report func(done string)) error {
-	member, database := clusterHooks.At(node), db.At(node)
+	member, database := clusterAt(node), ops.DBAt(node)
 	if _, err := member.Info(ctx); errors.Is(err, banyan.ErrNoConnection) {
 		return fmt.Errorf(`%w; for a node that is not running, use "banyan db remove"`, err)
 	} else if err != nil {

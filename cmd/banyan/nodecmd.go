@@ -15,12 +15,13 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/ets"
-	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/protocol"
 )
 
-var clusterHooks = friend.Of[cluster.Cluster]()
+func clusterAt(node banyan.Atom) ops.Cluster[cluster.Member] {
+	return ops.ClusterAt[cluster.Member](node)
+}
 
 // answerTime is how long a node may take to answer, as a default; drainTime to drain.
 const (
@@ -55,11 +56,11 @@ func lsCommand() *cobra.Command {
 		Example: "  banyan node ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
-				members, err := clusterHooks.At(node).Members(ctx)
+				members, err := clusterAt(node).Members(ctx)
 				if err != nil {
 					return explain(node, err)
 				}
-				troubles, err := db.At(node).Troubles(ctx)
+				troubles, err := ops.DBAt(node).Troubles(ctx, true)
 				if err != nil {
 					troubles = nil // it has no database
 				}
@@ -92,7 +93,7 @@ func infoCommand() *cobra.Command {
 		Use: "info [NODE]", Short: "Show details of a node", Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.ask(c.Context(), &f, args, func(ctx context.Context, node banyan.Atom) error {
-				i, err := clusterHooks.At(node).Info(ctx)
+				i, err := clusterAt(node).Info(ctx)
 				if err != nil {
 					return explain(node, err)
 				}
@@ -139,7 +140,7 @@ processes leave their groups. The node stays in the cluster until it is stopped,
 undrain" returns it to service. With --leave, it leaves the cluster after draining.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.change(c, args[0], dry, "would drain", "drained", func(ctx context.Context, node banyan.Atom) error {
-				r := clusterHooks.At(node)
+				r := clusterAt(node)
 				if leave {
 					return r.Drain(ctx)
 				}
@@ -159,7 +160,7 @@ func undrainCommand() *cobra.Command {
 		Use: "undrain NODE", Short: "Return a drained node to service", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.change(c, args[0], false, "", "in service", func(ctx context.Context, node banyan.Atom) error {
-				return clusterHooks.At(node).Undrain(ctx)
+				return clusterAt(node).Undrain(ctx)
 			})
 		},
 	}
@@ -177,7 +178,7 @@ func (k *connection) change(c *cobra.Command, name string, dry bool, would, did 
 		said := did
 		if dry {
 			said = would
-			_, err = clusterHooks.At(node).Info(ctx)
+			_, err = clusterAt(node).Info(ctx)
 		} else {
 			err = blameServer(ctx, node, do(ctx, node))
 		}
@@ -212,7 +213,7 @@ down until it is restarted.`,
 					said = "would forget"
 					err = mayForget(ctx, node, gone)
 				} else {
-					err = clusterHooks.At(node).Forget(ctx, gone)
+					err = clusterAt(node).Forget(ctx, gone)
 				}
 				if err != nil {
 					return explain(node, err)
@@ -229,7 +230,7 @@ down until it is restarted.`,
 
 // witnessOf returns the node that is to forget a member: via, unless it has restarted since and others know more.
 func witnessOf(ctx context.Context, via, gone banyan.Atom) banyan.Atom {
-	members, err := clusterHooks.At(via).Members(ctx)
+	members, err := clusterAt(via).Members(ctx)
 	if err != nil || slices.ContainsFunc(members, func(m cluster.Member) bool { return m.Name == gone }) {
 		return via
 	}
@@ -248,7 +249,7 @@ func witnessOf(ctx context.Context, via, gone banyan.Atom) banyan.Atom {
 
 // mayForget says what Forget would.
 func mayForget(ctx context.Context, via, gone banyan.Atom) error {
-	members, err := clusterHooks.At(via).Members(ctx)
+	members, err := clusterAt(via).Members(ctx)
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // A node waits for a database server that is down, so its callers see only a timeout. Commands therefore ask the node
@@ -22,16 +22,18 @@ const (
 	outageProbe = time.Second // bounds the question to one node
 )
 
-func onServer(st db.Status) bool { return len(st.Groups) == 0 && strings.Contains(st.Database, " ") }
+func onServer(st ops.DatabaseStatus) bool {
+	return len(st.Groups) == 0 && strings.Contains(st.Database, " ")
+}
 
 // serverOutage returns an error if the node reports that it has lost its database server.
-func serverOutage(ctx context.Context, i db.Inspector) error {
+func serverOutage(ctx context.Context, i ops.DB) error {
 	ctx, cancel := context.WithTimeout(banyan.NoConnect(ctx), outageProbe)
 	defer cancel()
 	if st, err := i.Status(ctx); err != nil || !onServer(st) {
 		return nil
 	}
-	list, err := i.Troubles(ctx)
+	list, err := i.Troubles(ctx, true)
 	if err != nil || len(list) == 0 {
 		return nil
 	}
@@ -41,7 +43,7 @@ func serverOutage(ctx context.Context, i db.Inspector) error {
 // blameServer replaces a timeout with the outage that explains it. ctx may have expired.
 func blameServer(ctx context.Context, node banyan.Atom, err error) error {
 	if exitCode(err) == exitUnreachable && !errors.Is(err, banyan.ErrNoConnection) {
-		if outage := serverOutage(context.WithoutCancel(ctx), db.At(node)); outage != nil {
+		if outage := serverOutage(context.WithoutCancel(ctx), ops.DBAt(node)); outage != nil {
 			return outage
 		}
 	}
@@ -61,7 +63,7 @@ func untilOutage(ctx context.Context, node banyan.Atom, do func(context.Context)
 			case <-ctx.Done():
 				return
 			case <-time.After(outagePoll):
-				outage = serverOutage(ctx, db.At(node))
+				outage = serverOutage(ctx, ops.DBAt(node))
 			}
 		}
 	})

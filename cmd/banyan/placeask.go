@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -20,14 +21,14 @@ const moveTime = 30 * time.Second
 
 // placeAsk makes a command that asks a node for something about a placed process.
 func placeAsk(use, short, example string, args int, timeout time.Duration,
-	do func(ctx context.Context, at place.Remote, args []string, out io.Writer, f format) error) *cobra.Command {
+	do func(ctx context.Context, at ops.Place, args []string, out io.Writer, f format) error) *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
 		Use: use, Short: short, Example: example, Args: cobra.ExactArgs(args),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
-				err := do(ctx, place.At(node), args, c.OutOrStdout(), f)
+				err := do(ctx, ops.PlaceAt(node), args, c.OutOrStdout(), f)
 				if errors.Is(err, place.ErrNotStarted) || errors.Is(err, place.ErrNoChild) {
 					return coded{exitNotFound, err}
 				}
@@ -43,8 +44,8 @@ func placeAsk(use, short, example string, args int, timeout time.Duration,
 func placeExplainCommand() *cobra.Command {
 	return placeAsk("explain NAME", "Explain the placement of a process",
 		"  banyan place explain ingest/reader/7 --node a@127.0.0.1", 1, answerTime,
-		func(ctx context.Context, at place.Remote, args []string, out io.Writer, f format) error {
-			e, err := at.Explain(ctx, args[0])
+		func(ctx context.Context, at ops.Place, args []string, out io.Writer, f format) error {
+			e, err := at.Command(ctx, ops.Explain, args[0])
 			if err != nil {
 				return err
 			}
@@ -62,7 +63,7 @@ func placeExplainCommand() *cobra.Command {
 func placeMoveCommand() *cobra.Command {
 	return placeAsk("move NAME NODE", "Move a placed process, or part of a tree, to another node",
 		"  banyan place move ingest/reader/7 b@127.0.0.1 --node a@127.0.0.1", 2, moveTime,
-		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
+		func(ctx context.Context, at ops.Place, args []string, _ io.Writer, _ format) error {
 			to, err := fullName(args[1])
 			if err != nil {
 				return err
@@ -74,16 +75,18 @@ func placeMoveCommand() *cobra.Command {
 func placeStopCommand() *cobra.Command {
 	return placeAsk("stop NAME", "Stop a tree or some of its children until they are restarted",
 		"  banyan place stop ingest/reader --node a@127.0.0.1", 1, moveTime,
-		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
-			return at.Stop(ctx, args[0])
+		func(ctx context.Context, at ops.Place, args []string, _ io.Writer, _ format) error {
+			_, err := at.Command(ctx, ops.Stop, args[0])
+			return err
 		})
 }
 
 func placeRestartCommand() *cobra.Command {
 	return placeAsk("restart NAME", "Restart a tree or some of its children, whether running or stopped",
 		"  banyan place restart ingest --node a@127.0.0.1", 1, moveTime,
-		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
-			return at.Restart(ctx, args[0])
+		func(ctx context.Context, at ops.Place, args []string, _ io.Writer, _ format) error {
+			_, err := at.Command(ctx, ops.Restart, args[0])
+			return err
 		})
 }
 

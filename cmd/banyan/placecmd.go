@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -48,7 +49,7 @@ row, as are the shards of an entity kind. -o wide and -o json show one row for e
 		Example: "  banyan place ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
-				list, err := place.At(node).List(ctx)
+				list, err := ops.PlaceAt(node).Placements(ctx)
 				if err != nil {
 					return explain(node, err)
 				}

@@ -19,6 +19,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/etstext"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 func tableCommand() *cobra.Command {
@@ -39,7 +41,7 @@ func tableListCommand() *cobra.Command {
 		Use: "ls", Aliases: []string{"list"}, Short: "List the tables of a node, with their statistics", Args: cobra.NoArgs,
 		Example: "  banyan table ls --node shop@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return inspect(c.Context(), &k, &f, func(ctx context.Context, node banyan.Atom, i ets.Inspector) error {
+			return inspect(c.Context(), &k, &f, func(ctx context.Context, node banyan.Atom, i ops.TableReader) error {
 				list, err := i.Tables(ctx)
 				if err != nil {
 					return explain(node, err)
@@ -56,7 +58,7 @@ func tableListCommand() *cobra.Command {
 func tableScanCommand() *cobra.Command {
 	var k connection
 	var f format
-	var w ets.Window
+	var w etstext.Window
 	most := 100
 	c := &cobra.Command{
 		Use: "scan TABLE", Short: "Print the rows of a table", Args: cobra.ExactArgs(1),
@@ -72,7 +74,7 @@ as strings formatted by package fmt. Those longer than --cut bytes are printed a
 			if most < 0 || w.Bytes < 1 {
 				return usage("invalid -n or --cut: -n must not be negative, and --cut must be at least 1")
 			}
-			return inspect(c.Context(), &k, &f, func(ctx context.Context, node banyan.Atom, i ets.Inspector) error {
+			return inspect(c.Context(), &k, &f, func(ctx context.Context, node banyan.Atom, i ops.TableReader) error {
 				return explain(node, scan(ctx, i, banyan.Atom(args[0]), w, most, f, c.OutOrStdout(), c.ErrOrStderr()))
 			})
 		},
@@ -87,9 +89,9 @@ as strings formatted by package fmt. Those longer than --cut bytes are printed a
 }
 
 // inspect runs do with an inspector of the node.
-func inspect(ctx context.Context, k *connection, f *format, do func(context.Context, banyan.Atom, ets.Inspector) error) error {
+func inspect(ctx context.Context, k *connection, f *format, do func(context.Context, banyan.Atom, ops.TableReader) error) error {
 	return k.ask(ctx, f, nil, func(ctx context.Context, node banyan.Atom) error {
-		i, err := ets.Inspect(ctx, node)
+		i, err := ops.ReadTables(ctx, node)
 		if err != nil {
 			return explain(node, err)
 		}
@@ -101,9 +103,9 @@ func inspect(ctx context.Context, k *connection, f *format, do func(context.Cont
 // batch is how many rows are printed at a time where that is possible.
 const batch = 500
 
-func scan(ctx context.Context, i ets.Inspector, table banyan.Atom, w ets.Window, most int, f format, out, notes io.Writer) error {
+func scan(ctx context.Context, i ops.TableReader, table banyan.Atom, w etstext.Window, most int, f format, out, notes io.Writer) error {
 	return printRows(most, f, out, notes, func(yield func(tableRow) bool) error {
-		return i.Rows(ctx, table, w, func(x ets.RowText) bool {
+		return i.Rows(ctx, table, w, func(x etstext.Row) bool {
 			return yield(tableRow{json.RawMessage(x.Key), json.RawMessage(x.Value), x.Cut})
 		})
 	})

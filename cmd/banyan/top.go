@@ -21,7 +21,7 @@ type top struct {
 	query         ops.ProcessQuery
 	width, height int
 	at            int         // the row that is chosen
-	paused        bool        // the picture stands still
+	paused        bool        // the picture is not refreshed
 	typing        bool        // of the filter
 	killing       bool        // a yes is waited for
 	victim        ops.Process // of that yes: rows may move meanwhile

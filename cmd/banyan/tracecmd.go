@@ -99,7 +99,7 @@ func (t *tracer) run(ctx context.Context, first banyan.Atom) error {
 func liveMembers(ctx context.Context, known []banyan.Atom) (nodes []banyan.Atom) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	members, _ := clusterHooks.At(reached(ctx, known)).Members(ctx)
+	members, _ := clusterAt(reached(ctx, known)).Members(ctx)
 	for _, m := range members {
 		if !m.State.Over() {
 			nodes = append(nodes, m.Name)

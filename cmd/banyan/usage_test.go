@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/ops"
 )
 
 // execute runs a command, and gives what it ends with.
@@ -109,7 +110,7 @@ func TestLabelsDoNotSpoilTables(t *testing.T) {
 		if err := memberTable([]cluster.Member{m}, time.Now()).print(&list, format{name: name}); err != nil {
 			t.Fatal(err)
 		}
-		if err := infoTable(cluster.Info{Member: m, Cluster: nasty, Program: nasty}).print(&info, format{name: name}); err != nil {
+		if err := infoTable(ops.MemberInfo[cluster.Member]{Member: m, Cluster: nasty, Program: nasty}).print(&info, format{name: name}); err != nil {
 			t.Fatal(err)
 		}
 		lines := 2

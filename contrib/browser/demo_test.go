@@ -85,4 +85,19 @@ func TestDemo(t *testing.T) {
 	until(t, ctx, "the node is back", `document.querySelector('tr[data-node="`+node+`"] .badge.good')`)
 	do(t, ctx, "the events", chromedp.Navigate(url+"events"))
 	until(t, ctx, "what happened is told", `document.body.innerText.includes("the connection to `+node+`@127.0.0.1")`)
+
+	// The job's page is the program's own, so its forms have no token against repeats. The listener on the window runs
+	// after the observer's, and keeps the page from leaving.
+	do(t, ctx, "the job", chromedp.Navigate(url+"job"))
+	posts := ask[int](t, ctx, `(() => {
+		let posts = 0;
+		addEventListener("submit", e => { if (!e.defaultPrevented) posts++; e.preventDefault(); });
+		const add = document.querySelector('input[value="add"] + button');
+		add.click();
+		add.click();
+		return posts;
+	})()`)
+	if posts != 1 {
+		t.Errorf("a double click posts %d times", posts)
+	}
 }

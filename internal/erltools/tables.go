@@ -7,7 +7,8 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/etstext"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/rpc"
 )
 
@@ -21,7 +22,7 @@ func listTables(ctx context.Context, source atom, _ term) (term, error) {
 	if source != "ets" {
 		return list{}, nil
 	}
-	inspector, err := ets.Inspect(ctx, "")
+	inspector, err := ops.ReadTables(ctx, "")
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func startTableReader(ctx context.Context, to banyan.PID, table, _ atom) (banyan
 }
 
 func sendRows(self *banyan.Self, to banyan.PID, table atom) error {
-	inspector, err := ets.Inspect(self, "")
+	inspector, err := ops.ReadTables(self, "")
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func sendRows(self *banyan.Self, to banyan.PID, table atom) error {
 		return sent
 	}
 	defer flush()
-	return inspector.Rows(self, table, ets.Window{}, func(r ets.RowText) bool {
+	return inspector.Rows(self, table, etstext.Window{}, func(r etstext.Row) bool {
 		batch, count = append(batch, list{tuple{r.Key, r.Value}}), count+1
 		return count < maxRows && (len(batch) < rowsPerMessage || flush())
 	})

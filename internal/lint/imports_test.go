@@ -50,7 +50,7 @@ var rooms = []room{
 	{"pg", []string{"", "etf"}, middle},
 	{"internal/ops", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "sysmon"}, "the layers above register with it, so that tools need not link them"},
 	{"erlfile", []string{"etf"}, "files of Erlang are terms"},
-	{"internal/erltools", []string{"", "etf", "dist", "ets", "rpc"}, "Erlang's tools read a node by rpc"},
+	{"internal/erltools", []string{"", "etf", "dist", "internal/ops", "rpc"}, "Erlang's tools read a node by rpc"},
 	{"pubsub", []string{"", "etf", "pg", "internal/succession", "internal/pace"}, "topics need the runtime and the term format, so that entities and services can use them"},
 	{"rpc", []string{"", "etf", "dist", "internal/errclass", "internal/pace"}, middle},
 	{"erlio", []string{"", "etf"}, middle},

@@ -25,6 +25,22 @@ type DatabaseBackend interface {
 	BrowseRows(*banyan.Self, RowQuery) (RowPage, error)
 	// RestartObstacles returns the faults of connections that make it unsafe to restart a node.
 	RestartObstacles(self *banyan.Self, node banyan.Atom) ([]string, error)
+	Resilience(*banyan.Self) (Resilience, error)
+	Troubles(self *banyan.Self, ofAllNodes bool) ([]Trouble, error)
+
+	TableInfos(*banyan.Self) ([]TableInfo, error)
+	ScanRows(self *banyan.Self, q ScanQuery, stale bool) (ScanPage, error)
+	ReadAudit(*banyan.Self, AuditQuery) (AuditPage, error)
+	// ReadBackup returns the next piece of a backup, and WriteBackup takes that of a restore. The ID 0 begins one.
+	ReadBackup(self *banyan.Self, id uint64) (BackupPiece, error)
+	WriteBackup(*banyan.Self, BackupPiece) (BackupPiece, error)
+
+	Compact(self *banyan.Self, timeout time.Duration) ([]CompactResult, error)
+	Upgrade(*banyan.Self) (bool, error)
+	Remove(self *banyan.Self, node banyan.Atom) (bool, error)
+	CheckRemove(self *banyan.Self, node banyan.Atom) (bool, error)
+	Recover(self *banyan.Self, confirm string) (Recovery, error)
+	BeginEmpty(self *banyan.Self, confirm string) (Recovery, error)
 }
 
 func init() {
@@ -35,10 +51,13 @@ func init() {
 }
 
 // DB asks package db on one node. Its methods return ErrNoProcess if the node runs no database.
-type DB struct{ Node banyan.Atom }
+type DB struct {
+	Node  banyan.Atom
+	Stale bool // Get, Scan and Audit read the node's own replicas, without a quorum
+}
 
 // DBAt returns the DB of a node; "" is the local one.
-func DBAt(node banyan.Atom) DB { return DB{node} }
+func DBAt(node banyan.Atom) DB { return DB{Node: node} }
 
 func (d DB) server() banyan.Named[DatabaseBackend] {
 	return banyan.At[DatabaseBackend](DatabaseFeature, d.Node)
@@ -97,7 +116,7 @@ func (d DB) Describe(ctx context.Context) (Database, error) {
 	if err != nil {
 		return all, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*Patience)
+	ctx, cancel := context.WithTimeout(ctx, 2*NodeTimeout)
 	defer cancel()
 	if len(all.Groups) > 0 && all.Groups[0].LacksQuorum() { // that group holds the list
 		all.NoTables = "the database has no quorum"

@@ -8,6 +8,7 @@
 //	Layer      Client      Backend             Found as
 //	runtime    View        inspector           a process that the first query starts
 //	cluster    View        ClusterBackend      a node-local value
+//	cluster    Cluster     MemberServer        the state of the process ClusterProcess
 //	route      View        RouteBackend        a node-local value
 //	roster     View        RosterBackend       a node-local value
 //	db         DB          DatabaseBackend     the state of the process DatabaseFeature

@@ -125,7 +125,7 @@ func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nod
 	list := make([]part[R], len(nodes))
 	done := make(chan struct{}, len(nodes))
 	lasts := lastsOf(q)
-	wait, longest := lasts+Patience, lasts+3*Patience
+	wait, longest := lasts+NodeTimeout, lasts+3*NodeTimeout
 	if t, ok := ctx.Deadline(); ok {
 		longest = lasts + (time.Until(t)-lasts)*3/4
 		wait = min(wait, longest)

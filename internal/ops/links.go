@@ -106,7 +106,7 @@ func (t *traffic) links(ctx context.Context, n *banyan.Node) []Link {
 			list = append(list, x)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, Patience/2)
+	ctx, cancel := context.WithTimeout(ctx, NodeTimeout/2)
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := range list {

@@ -48,7 +48,7 @@ func (s *inspector) members(ctx context.Context) (list []Node, answered bool) {
 	if c == nil {
 		return nil, true
 	}
-	ctx, cancel := context.WithTimeout(ctx, Patience/2)
+	ctx, cancel := context.WithTimeout(ctx, NodeTimeout/2)
 	defer cancel()
 	list, err := c.Members(ctx)
 	return list, err == nil

@@ -24,12 +24,15 @@ type PlaceBackend interface {
 	Figures(self *banyan.Self, hottest int, ofAllNodes bool) (EntityReport, error)
 	Entity(self *banyan.Self, kind, key string) (EntityInfo, error)
 	Stored(self *banyan.Self, kind, key string, withOutbox bool) (StoredEntity, error)
-	Keys(*banyan.Self, KeysQuery) ([]string, error)
+	Page(self *banyan.Self, kind string, q PageQuery) (Page, error)
+	Export(*banyan.Self, ExportQuery) (ExportPiece, error)
 	Indexes(self *banyan.Self, kind string) ([]IndexStatus, error)
 	Duplicates(self *banyan.Self, kind string) ([]Duplicate, error)
 	LogNames(self *banyan.Self, kind string) ([]string, error)
 	LogPage(*banyan.Self, LogQuery) (LogPage, error)
 	Consumers() []ConsumerStats
+	Delete(*banyan.Self, DeleteQuery) (int, error)
+	Reshard(self *banyan.Self, kind string, shards int) (ShardCount, error)
 
 	Outbox() OutboxStats
 	Jobs(*banyan.Self) ([]JobStats, error)
@@ -45,6 +48,7 @@ var (
 	ErrNowhere          = errors.New("it runs nowhere at the moment")
 	ErrInvalidEntityKey = errors.New("invalid key")
 	ErrNoDeadLetter     = errors.New("no such dead letter")
+	ErrProtected        = errors.New("refused")
 )
 
 func init() {

@@ -20,7 +20,6 @@ func init() {
 	banyan.RegisterType[IndexStatus]("#{}")
 	banyan.RegisterCall[entityQuery]("%place.entityQuery")
 	banyan.RegisterCall[storedQuery]("%place.getQuery")
-	banyan.RegisterCall[keysQuery]("%banyan_place_keys")
 	banyan.RegisterCall[indexQuery]("%place.indexQuery")
 	banyan.RegisterCall[duplicatesQuery]("%place.duplicatesQuery")
 }
@@ -190,31 +189,12 @@ func (q storedQuery) Call(b PlaceBackend, self *banyan.Self) (StoredEntity, erro
 }
 
 func (q storedQuery) Audit() audit.Action {
-	a := audit.Action{Name: "entity state", Object: q.Kind + "/" + q.Key, Polled: true}
-	// Other errors may quote the state.
-	a.Causes = []error{ErrInvalidEntityKey, ErrNotStarted, ErrNowhere, banyan.ErrTimeout, context.DeadlineExceeded}
+	a := EntityAction("entity state", q.Kind+"/"+q.Key)
+	a.Polled = true
 	if q.Export { // a record for each key would displace the rest of the trail
 		a.Name, a.Object, a.Detail = "entity export", q.Kind, "key by key"
 	}
 	return a
-}
-
-// KeysQuery selects up to Limit stored keys that begin with Prefix and are greater than After.
-type KeysQuery struct {
-	Kind, Prefix, After string
-	Limit               int // at most MaxKeys
-}
-
-// Keys returns keys in order. The error may be ErrNotReadable.
-func (p Place) Keys(ctx context.Context, q KeysQuery) ([]string, error) {
-	keys, err := askPlace[[]string](ctx, p, keysQuery(q))
-	return keys, notReadable(err)
-}
-
-type keysQuery KeysQuery
-
-func (q keysQuery) Call(b PlaceBackend, self *banyan.Self) ([]string, error) {
-	return b.Keys(self, KeysQuery(q))
 }
 
 // Indexes returns the build status of each index of a kind.

@@ -32,20 +32,22 @@ func (q logNamesQuery) Call(b PlaceBackend, self *banyan.Self) ([]string, error)
 // LogQuery selects up to Limit entries of one log of an entity.
 type LogQuery struct {
 	Kind, Key, Log string
-	Before         string // a LogPage.Next, or "" for the latest entries
+	Cursor         string // the page begins after this entry, or at one end of the log if it is ""
+	OldestFirst    bool
 	Limit          int
 }
 
-// LogPage has entries of a log, the newest first.
+// LogPage has entries of a log.
 type LogPage struct {
 	Entries []LogEntry
-	Next    string // the cursor for older entries; "" if there are none
+	Next    string // the cursor for the next page; "" if there is none
 }
 
 // LogEntry is an entry of a log.
 type LogEntry struct {
-	Time time.Time
-	JSON []byte // empty if the stored data has no JSON form
+	Cursor string
+	Time   time.Time
+	JSON   []byte // empty if the stored data has no JSON form
 }
 
 // LogPage returns a page of a log.

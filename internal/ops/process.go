@@ -265,7 +265,7 @@ func (q processQuery) describe(ctx context.Context, s *inspector) (d Detail, err
 		d.State, d.NoState = s.state(ctx, q.PID)
 	} else if shown := friend.Of[banyan.Node]().ShownState(s.node, q.PID); shown != nil {
 		// It stays empty if a String method does not return.
-		d.State, _ = inTime(ctx, &s.overdue, q.PID, Patience, func() (string, error) { return clip.Prefix(shown(), maxName), nil })
+		d.State, _ = inTime(ctx, &s.overdue, q.PID, NodeTimeout, func() (string, error) { return clip.Prefix(shown(), maxName), nil })
 	}
 	for _, c := range slices.Backward(friend.Of[banyan.Node]().Crashes(s.node)) {
 		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < maxCrashes {
@@ -288,7 +288,7 @@ func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing st
 	case err != nil:
 		return "", clip.Prefix(why(err), maxSentence)
 	}
-	text, err = inTime(ctx, &s.overdue, pid, Patience, func() (string, error) { return Text(state), nil })
+	text, err = inTime(ctx, &s.overdue, pid, NodeTimeout, func() (string, error) { return Text(state), nil })
 	if err != nil {
 		return "", "the state cannot be printed: a String method does not return"
 	}

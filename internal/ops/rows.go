@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/clip"
+	"github.com/banyan-go/banyan/internal/etstext"
 )
 
 // RowQuery selects a page of a table of the database, or of an ets table.
@@ -40,10 +41,7 @@ type RowPage struct {
 }
 
 // Row has a key and a value as JSON.
-type Row struct {
-	Key, Value string
-	Cut        bool // one of them lacks its end
-}
+type Row = etstext.Row
 
 // The bounds of a RowPage.
 const (
@@ -95,7 +93,7 @@ func (c *RowCollector) finds(text string) bool {
 	return strings.Contains(text, c.search) || strings.Contains(text, c.escaped)
 }
 
-// TableRows returns a page of an ets table on a node; "" is the queried one. The errors are those of ets.Inspector.
+// TableRows returns a page of an ets table on a node; "" is the queried one. The errors are those of TableReader.
 func (v View) TableRows(ctx context.Context, node banyan.Atom, q RowQuery) (RowPage, error) {
 	return put[RowPage](ctx, v, tableRowsQuery{node, q})
 }
@@ -126,7 +124,7 @@ func (q tableRowsQuery) Call(s *inspector, self *banyan.Self) (RowPage, error) {
 // here uses positions as cursors, because an unordered table cannot seek a key. The cursor of the next page of an
 // ordered table has a key as well, so that deletions before it skip nothing.
 func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _ error) {
-	tables, err := ets.Inspect(ctx, "")
+	tables, err := ReadTables(ctx, "")
 	if err != nil {
 		return page, err
 	}
@@ -144,7 +142,7 @@ func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _
 	case q.Rows.Backward:
 		page, err = q.readBackward(ctx, tables, position)
 	case isOrdered && key != "":
-		page, err = q.readForward(ctx, tables, position, ets.Window{From: key})
+		page, err = q.readForward(ctx, tables, position, etstext.Window{From: key})
 		if !errors.Is(err, ets.ErrBounds) { // otherwise the text of the key cannot be read back
 			break
 		}
@@ -159,20 +157,20 @@ func (q tableRowsQuery) here(ctx context.Context, _ *inspector) (page RowPage, _
 	return page, err
 }
 
-func (q tableRowsQuery) windowAt(position int) ets.Window {
-	return ets.Window{From: q.Rows.From, Skip: position}
+func (q tableRowsQuery) windowAt(position int) etstext.Window {
+	return etstext.Window{From: q.Rows.From, Skip: position}
 }
 
 // maxSearchedBytes is the most that package ets gives of a key or a value.
 const maxSearchedBytes = 64 << 10
 
-func (q tableRowsQuery) scan(ctx context.Context, tables ets.Inspector, w ets.Window, yield func(Row) bool) error {
+func (q tableRowsQuery) scan(ctx context.Context, tables TableReader, w etstext.Window, yield func(Row) bool) error {
 	w.Bytes = maxSearchedBytes
-	return tables.Rows(ctx, banyan.Atom(q.Rows.Table), w, func(r ets.RowText) bool { return yield(Row(r)) })
+	return tables.Rows(ctx, banyan.Atom(q.Rows.Table), w, yield)
 }
 
 // readForward reads the window w, which begins at the position start.
-func (q tableRowsQuery) readForward(ctx context.Context, tables ets.Inspector, start int, w ets.Window) (RowPage, error) {
+func (q tableRowsQuery) readForward(ctx context.Context, tables TableReader, start int, w etstext.Window) (RowPage, error) {
 	var page RowPage
 	rows, until := q.Rows.Collector(), time.Now().Add(tableSearchTime)
 	err := q.scan(ctx, tables, w, func(r Row) bool {
@@ -197,7 +195,7 @@ func isExactKey(key string) bool {
 }
 
 // readBackward reads the rows before end in blocks, the last one first, since a table is only read forward.
-func (q tableRowsQuery) readBackward(ctx context.Context, tables ets.Inspector, end int) (page RowPage, _ error) {
+func (q tableRowsQuery) readBackward(ctx context.Context, tables TableReader, end int) (page RowPage, _ error) {
 	rows, until := q.Rows.Collector(), time.Now().Add(tableSearchTime)
 	for size := RowsPerPage; rows.Searched < end && !rows.Full(); size = min(4*size, 2000) {
 		if rows.Searched >= maxSearchedRows || rows.Searched > 0 && time.Now().After(until) {

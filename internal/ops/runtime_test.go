@@ -175,7 +175,7 @@ func TestSilentNode(t *testing.T) {
 		if nodes[1].Silent == "" || nodes[1].Processes != -1 || nodes[0].Silent != "" {
 			t.Errorf("%+v", nodes)
 		}
-		if d := time.Since(began); d > 2*ops.Patience {
+		if d := time.Since(began); d > 2*ops.NodeTimeout {
 			t.Errorf("it took %s", d)
 		}
 		sim.Heal("b@sim", "a@sim")

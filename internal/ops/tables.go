@@ -9,6 +9,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/etstext"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Table describes an ets table, which is local to one node.
@@ -27,7 +29,8 @@ type Tables struct {
 const maxTables = 500
 
 // Tables returns the ets tables of a node, or of all nodes if node is "", largest first. To read their rows, use
-// [ets.Inspect].
+// [View.TableRows] or
+// [ReadTables].
 func (v View) Tables(ctx context.Context, node banyan.Atom) (Tables, error) {
 	return put[Tables](ctx, v, tablesQuery{node})
 }
@@ -70,4 +73,18 @@ func (t Tables) bounded() Tables {
 		t.Rows = t.Rows[:maxTables]
 	}
 	return t
+}
+
+// TableReader streams the ets tables of one node, one table at a time. It must be closed.
+type TableReader interface {
+	// Tables returns the statistics of all tables, in no particular order.
+	Tables(context.Context) ([]ets.Stats, error)
+	// Rows calls yield until it returns false. The error may be ets.ErrNoTable, ets.ErrAccess or ets.ErrBounds.
+	Rows(ctx context.Context, table banyan.Atom, w etstext.Window, yield func(etstext.Row) bool) error
+	Close(context.Context)
+}
+
+// ReadTables returns a TableReader for a node; "" is the local one.
+func ReadTables(ctx context.Context, node banyan.Atom) (TableReader, error) {
+	return friend.Of[ets.Reader[bool, bool]]().Inspect(ctx, node)
 }

@@ -45,7 +45,7 @@ func lastsOf[Q any](q Q) time.Duration {
 
 // put puts a question to the nodes that are looked through, one after the other until one is reached.
 func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q) (r R, err error) {
-	first, limit := int(v.next.Load()), 3*Patience+lastsOf(q)
+	first, limit := int(v.next.Load()), 3*NodeTimeout+lastsOf(q)
 	for i := range v.via {
 		at := (first + i) % len(v.via)
 		try, cancel := ctx, context.CancelFunc(func() {})
@@ -64,8 +64,8 @@ func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q)
 	return r, err
 }
 
-// Patience is the timeout for each node in a query of several nodes.
-const Patience = time.Second
+// NodeTimeout is the timeout for each node in a query of several nodes.
+const NodeTimeout = time.Second
 
 // Failure identifies a node, or a part of one, that did not respond, and gives the reason.
 type Failure struct {

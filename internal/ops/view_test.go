@@ -73,7 +73,7 @@ func TestOwnNodeHasItsTimeLimit(t *testing.T) {
 		if err := banyan.Suspend(ctx, keeper); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(ctx, 2*ops.Patience)
+		ctx, cancel := context.WithTimeout(ctx, 2*ops.NodeTimeout)
 		defer cancel()
 		all, err := ops.Through().Tables(ctx, "")
 		if err != nil || len(all.Rows) != 1 || len(all.Silent) != 1 || all.Silent[0].Node != "a@sim" {

@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/ops"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
@@ -150,7 +150,7 @@ func (w *workload) survive(reason error, sorts ...string) {
 
 	ctx, cancel := context.WithTimeout(c.On(0), time.Minute)
 	defer cancel()
-	drained := friend.Of[cluster.Cluster]().At(c.Service(2).Node.Name())
+	drained := ops.ClusterAt[cluster.Member](c.Service(2).Node.Name())
 	must(t, drained.Quiesce(ctx))
 	w.check("after a drain")
 	must(t, drained.Undrain(ctx))
@@ -256,7 +256,7 @@ func TestNodeIsNotReadyWhileRestartFails(t *testing.T) {
 		c.Pass(recoveryTime)
 		must(t, s.Placer.Ready())
 		must(t, s.Ready(ctx))
-		_, err = friend.Of[cluster.Cluster]().At(s.Node.Name()).Members(ctx)
+		_, err = ops.ClusterAt[cluster.Member](s.Node.Name()).Members(ctx)
 		must(t, err)
 	})
 }

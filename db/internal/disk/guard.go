@@ -13,11 +13,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/banyan-go/banyan/internal/dberr"
 )
 
 // ErrDead is what every write to a guarded file system returns after the first that failed. Close the store, and open it
 // again: only then is it known what the disk has kept.
-var ErrDead = errors.New("the store is dead after a failed write")
+var ErrDead = dberr.ErrDead
 
 // Guard is a file system that dies of its first failed write.
 type Guard struct {

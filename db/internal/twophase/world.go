@@ -9,11 +9,12 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/dberr"
 )
 
 var (
 	// ErrNoQuorum: until the context ended, no leader with a majority could be found. Nothing was done.
-	ErrNoQuorum = errors.New("no majority of replicas can be reached")
+	ErrNoQuorum = dberr.ErrNoQuorum
 	// ErrUnknown: the context ended, or the database stopped, while the commit was under way. It may have been done.
 	ErrUnknown = errors.New("the outcome of the transaction is unknown")
 	// ErrEnded: somebody else has ended the coordinator's session. Nothing was done, unless it is an ErrUnknown, too.
