@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/effects"
 	"github.com/banyan-go/banyan/internal/guard"
 )
@@ -50,8 +51,11 @@ func castRecorded(ctx context.Context, record *effects.Record, o outgoing) (err 
 }
 
 // isBookkeeping reports whether a message belongs to a package that also sends messages in order to read. Such a
-// package records its writes itself.
+// package records its writes itself, except for the actions of operators.
 func isBookkeeping(m any) bool {
+	if request, ok := m.(audit.Request); ok && request.Audit().Changes() {
+		return false
+	}
 	t := reflect.TypeOf(m)
 	if t == nil {
 		return false
@@ -59,6 +63,9 @@ func isBookkeeping(m any) bool {
 	path, ours := strings.CutPrefix(t.PkgPath(), "github.com/banyan-go/banyan/")
 	if !ours {
 		return false
+	}
+	if path == "internal/ops" {
+		return true
 	}
 	top, rest, _ := strings.Cut(path, "/")
 	if rest != "" && !strings.HasPrefix(rest, "internal/") {

@@ -100,7 +100,7 @@ func directoryBehind[S any](n *banyan.Node, many banyan.Many[S]) *directory {
 }
 
 // followPool takes the targets from the pool's directory, and reports whether that has them. v is the version of the
-// nodes. It is called with mu held, which it releases meanwhile.
+// nodes. It is called with mu held.
 func (r *Router[S]) followPool(v uint64) (bool, error) {
 	if r.pool == nil {
 		return false, nil

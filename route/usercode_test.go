@@ -20,14 +20,6 @@ type listing func(ctx context.Context) ([]banyan.Ref[*clerk], error)
 
 func (l listing) ResolveAll(ctx context.Context) ([]banyan.Ref[*clerk], error) { return l(ctx) }
 
-// nodeList is a list of nodes that calls back.
-type nodeList struct {
-	*route.Static
-	asked func()
-}
-
-func (l nodeList) List() []route.NodeInfo { l.asked(); return l.Static.List() }
-
 // A router goes on with the targets that it knows when those who list them panic, end their goroutine, or take long.
 func TestRouterOutlivesItsLists(t *testing.T) {
 	bubble(t, 1, four[:1], func(t *testing.T, c *banyantest.Sim) {
@@ -133,13 +125,8 @@ func TestRouterCallsBackWithoutItsLock(t *testing.T) {
 		refs := clerks(t, a, 3)
 		list := refs[:2]
 		var r *route.Router[*clerk]
-		nodes := nodeList{route.NewStatic(route.NodeInfo{Name: "a@sim"}), func() {
-			if r != nil {
-				_ = r.Stats()
-			}
-		}}
 		told := 0
-		r = route.New(a, listing(func(context.Context) ([]banyan.Ref[*clerk], error) { return list, nil }), route.Among(nodes),
+		r = route.New(a, listing(func(context.Context) ([]banyan.Ref[*clerk], error) { return list, nil }),
 			route.OnChange(func(ch route.TargetsChanged) {
 				told += len(ch.Joined) - len(ch.Left)
 				if _, err := r.ResolveAll(outside(a)); err != nil {

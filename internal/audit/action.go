@@ -29,11 +29,15 @@ type Action struct {
 	Detail string
 
 	Polled    bool // a read that tools repeat: it is recorded once a minute
+	Exports   bool // a read that is recorded each time
 	Continues bool // a later call of a transfer: only the last one is recorded
 	Cancels   bool // it aborts a transfer
 	// Causes is set if errors may quote stored data. Only the text of the first cause that matches is recorded.
 	Causes []error
 }
+
+// Changes reports whether the action is more than a read.
+func (a Action) Changes() bool { return a.Name != "" && !a.Polled && !a.Exports }
 
 func (a Action) errorText(err error) string {
 	if a.Causes == nil {

@@ -57,7 +57,7 @@ func (q backupQuery) Call(b DatabaseBackend, self *banyan.Self) (BackupPiece, er
 }
 
 func (q backupQuery) Audit() audit.Action {
-	return audit.Action{Name: "db backup", Continues: q.ID != 0}
+	return audit.Action{Name: "db backup", Exports: true, Continues: q.ID != 0}
 }
 
 // Restore is db.Inspector.Restore.

@@ -58,6 +58,6 @@ func (q exportQuery) Call(b PlaceBackend, self *banyan.Self) (ExportPiece, error
 
 func (q exportQuery) Audit() audit.Action {
 	a := EntityAction("entity export", q.Kind)
-	a.Continues, a.Cancels = q.ID != 0, q.Stop
+	a.Exports, a.Continues, a.Cancels = true, q.ID != 0, q.Stop
 	return a
 }
