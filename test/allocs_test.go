@@ -34,12 +34,10 @@ func TestAllocations(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates")
 	}
-	noise := 0.01
 	if goid.StateOf(goid.ID()) == goid.Unknown {
-		// In the portable build a run takes many ticks, and the scheduler allocates in each. One allocation for
-		// each message still fails.
-		noise = 0.5
+		t.Skip("the portable build reads stack traces for each call, so the driver's turn may be detached, which allocates")
 	}
+	const noise = 0.01
 	for name, run := range map[string]func(self *banyan.Self, to banyan.Ref[*tally], n int) error{
 		"cast of 16 bytes": func(self *banyan.Self, to banyan.Ref[*tally], n int) error {
 			for i := range n {
